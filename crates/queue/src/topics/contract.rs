@@ -1,10 +1,14 @@
 //! Contracts: versioned JSON Schemas for the messages of a topic. Apart from annotations and new definitions, a new
 //! version may only add optional properties, so that existing consumers can read new messages.
 
+mod before_rules_19;
+mod compatibility;
+mod usage;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::cluster::rules::RulesVersion;
 
@@ -59,9 +63,11 @@ impl Contract {
             None => 1,
             Some(before) if before.schema == self.schema => before.version,
             Some(before) => {
-                let may_extend_definitions = rules.extend_definitions() && !negates_a_reference(&before.schema, false);
-                let allowed = AllowedChanges { may_extend_definitions };
-                allowed.check(&before.schema, &self.schema, "")?;
+                if rules.compares_all_subschemas() {
+                    compatibility::check(&before.schema, &self.schema)?;
+                } else {
+                    before_rules_19::check(&before.schema, &self.schema, rules)?;
+                }
                 before.version + 1
             }
         };
@@ -69,86 +75,9 @@ impl Contract {
     }
 }
 
-/// Whether the schema uses a definition in a negation. Then a new property in the definition could make valid
-/// messages invalid.
-fn negates_a_reference(schema: &Value, is_negated: bool) -> bool {
-    match schema {
-        Value::Object(keywords) => keywords.iter().any(|(keyword, value)| {
-            let negates = ["if", "not"].contains(&keyword.as_str());
-            is_negated && keyword == "$ref" || negates_a_reference(value, is_negated || negates)
-        }),
-        Value::Array(schemas) => schemas.iter().any(|it| negates_a_reference(it, is_negated)),
-        _ => false,
-    }
-}
-
-/// How a schema may differ from its predecessor.
-#[derive(Clone, Copy)]
-struct AllowedChanges {
-    /// Whether definitions may be added, and may get new optional properties.
-    may_extend_definitions: bool,
-}
-
-impl AllowedChanges {
-    /// Checks that a schema differs only by annotations, new optional properties and, if they may grow, definitions.
-    fn check(self, before: &Value, after: &Value, path: &str) -> Result<(), String> {
-        let (Value::Object(before), Value::Object(after)) = (before, after) else {
-            let is_same = before == after;
-            return is_same.then_some(()).ok_or_else(|| change_error(path));
-        };
-        let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-        for key in keys {
-            let path = format!("{path}/{key}");
-            let (old, new) = (before.get(key), after.get(key));
-            match key.as_str() {
-                annotation if ANNOTATIONS.contains(&annotation) => {}
-                "properties" => {
-                    let (old, new) = (members(old), members(new));
-                    let is_closed = before.get("additionalProperties") == Some(&Value::Bool(false));
-                    let is_new = |name: &&String| is_closed && !old.contains_key(*name);
-                    if let Some(name) = new.keys().find(is_new) {
-                        return Err(format!("{path}/{name} is new, and additionalProperties is false"));
-                    }
-                    self.check_each(&old, &new, &path)?;
-                }
-                // New definitions have no effect until they are referenced.
-                "$defs" | "definitions" if self.may_extend_definitions => {
-                    self.check_each(&members(old), &members(new), &path)?;
-                }
-                "required" => {
-                    let names = |value: Option<&Value>| -> BTreeSet<String> {
-                        let names = value.and_then(Value::as_array).into_iter().flatten();
-                        names.filter_map(Value::as_str).map(str::to_owned).collect()
-                    };
-                    if names(old) != names(new) {
-                        return Err(change_error(&path));
-                    }
-                }
-                "items" if old.is_some() && new.is_some() => {
-                    let (old, new) = (old.unwrap_or(&Value::Null), new.unwrap_or(&Value::Null));
-                    self.check(old, new, &path)?;
-                }
-                _ if old == new => {}
-                _ => return Err(change_error(&path)),
-            }
-        }
-        Ok(())
-    }
-
-    /// Like [`check`](Self::check), for each schema of a map. Schemas may be added to the map, but not removed.
-    fn check_each(self, before: &Map<String, Value>, after: &Map<String, Value>, path: &str) -> Result<(), String> {
-        for (name, old) in before {
-            let path = format!("{path}/{name}");
-            let new = after.get(name).ok_or_else(|| change_error(&path))?;
-            self.check(old, new, &path)?;
-        }
-        Ok(())
-    }
-}
-
-fn members(value: Option<&Value>) -> Map<String, Value> {
-    let members = value.and_then(Value::as_object);
-    members.cloned().unwrap_or_default()
+/// The names in the keyword `required`, whose order has no meaning.
+fn required_names(value: Option<&Value>) -> BTreeSet<&str> {
+    value.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 fn change_error(path: &str) -> String {
@@ -182,6 +111,7 @@ mod tests {
         };
         assert_eq!(version(&wider, RulesVersion::NEWEST), Ok(2));
         assert!(version(&wider, RulesVersion(7)).is_err(), "as earlier releases decided it");
+        assert_eq!(version(&wider, RulesVersion(18)), Ok(2));
         let mut with_another = wider;
         with_another["$defs"]["tax"] = json!({});
         assert_eq!(version(&with_another, RulesVersion::NEWEST), Ok(2));
@@ -192,6 +122,17 @@ mod tests {
         let none = json!({"not": {"items": {"$ref": "#/$defs/line"}}});
         let first = after(schema(item, none.clone()), None).expect("the first");
         assert!(after(schema(more, none), Some(&first)).is_err());
+    }
+
+    #[test]
+    fn contracts_are_compared_as_before_under_rules_18() {
+        let is_accepted = |schema: fn(Value) -> Value| {
+            let first = contract(schema(json!({}))).first();
+            [18, 19]
+                .map(|it| contract(schema(json!({"b": {}}))).into_successor_of(Some(&first), RulesVersion(it)).is_ok())
+        };
+        assert_eq!(is_accepted(|it| json!({"allOf": [{"properties": it}]})), [false, true]);
+        assert_eq!(is_accepted(|it| json!({"unevaluatedProperties": false, "properties": it})), [true, false]);
     }
 
     #[test]
