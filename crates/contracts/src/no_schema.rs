@@ -1,8 +1,13 @@
-//! Replaces `schema.rs` in builds without the feature `jsonschema`, which reject every contract.
+//! Replaces `schema.rs` and `cost.rs` in builds without the feature `jsonschema`, which reject every contract.
 
 use serde_json::Value;
 
 use crate::InvalidSchema;
+
+/// Always fails.
+pub fn check_cost(schema: &Value) -> Result<(), InvalidSchema> {
+    Schema::compile(schema).map(drop)
+}
 
 /// A compiled schema, of which there are none in this build.
 #[derive(Debug)]

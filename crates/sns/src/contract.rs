@@ -153,13 +153,37 @@ mod tests {
 
     #[test]
     fn long_chain_of_schema_references_does_not_overflow_the_stack() {
-        let open = "[".repeat(100);
-        let close = "]".repeat(100);
+        let open = r#"{"not":"#.repeat(30);
+        let close = "}".repeat(30);
         let link = |at: u32| format!(r##""{at}":{open}{{"$ref":"#/$defs/{}"}}{close}"##, at + 1);
         let links = (0..100).map(link).collect::<Vec<_>>().join(",");
         let text = format!(r##"{{"mode":"observe","schema":{{"$ref":"#/$defs/0","$defs":{{{links}}}}}}}"##);
         let message = checked(&text).expect_err("too deep").message;
         assert!(message.contains("more than 1000 checks"), "{message}");
+    }
+
+    #[test]
+    fn references_and_keywords_of_a_schema_are_read_as_the_standard_says() {
+        let order = json!({"required": ["id"]});
+        for schema in [
+            json!({"$ref": "#/definitions/Event%3COrder%3E", "definitions": {"Event<Order>": order}}),
+            json!({"$ref": "#/$defs/a~1b", "$defs": {"a/b": order}}),
+            json!({"$ref": "#order", "$defs": {"a": {"$anchor": "order", "required": ["id"]}}}),
+            json!({"$id": "https://shop.example/event", "$ref": "order", "$defs": {"a": {"$id": "order", "required": ["id"]}}}),
+            json!({"$schema": "http://json-schema.org/draft-04/schema#", "id": "urn:a", "allOf": [{"$ref": "#/parts/a"}], "parts": {"a": order}}),
+            json!({"required": ["id"], "properties": {"$dynamicRef": {}}, "examples": [{"$ref": "#"}], "default": {"$ref": "x"}}),
+        ] {
+            assert_eq!(refusal(&schema), None, "{schema}");
+            let compiled = Schema::compile(&schema).expect("it was accepted");
+            assert!(compiled.violation(&json!({})).is_some(), "{schema}");
+            assert_eq!(compiled.violation(&json!({"id": 1})), None, "{schema}");
+        }
+    }
+
+    #[test]
+    fn unknown_draft_of_a_schema_is_rejected_with_the_drafts_that_work() {
+        let refused = refusal(&json!({"$schema": "http://json-schema.org/draft-03/schema#"})).expect("it is unknown");
+        assert!(refused.contains("draft-03") && refused.contains("4, 6, 7, 2019-09 and 2020-12"), "{refused}");
     }
 
     #[test]
@@ -180,6 +204,9 @@ mod tests {
         for (schema, expected) in [
             (deeper, "# refers to itself"),
             (in_turn, "#/$defs/a refers to itself"),
+            (json!({"properties": {"definitions": {"$ref": "#"}}}), "# refers to itself"),
+            (json!({"$anchor": "a", "items": {"$ref": "#a"}}), "#a refers to itself"),
+            (json!({"$ref": "#/$defs/none"}), "#/$defs/none is not a reference within the schema"),
             (doubled, "more than 1000 checks"),
             (json!({"$ref": "file:///etc/hostname"}), "is not a reference within the schema"),
             (json!({"type": "nothing"}), "not a valid JSON Schema"),
