@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rcgen::generate_simple_self_signed;
+use reqwest::Method;
 use rustls::ServerConfig;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use serde_json::Value;
@@ -317,4 +318,23 @@ async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(
     for message in [asked, response, ended] {
         assert_ne!(message["Signature"], "");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_responses_of_sns_have_the_secrets_of_an_endpoint() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let api = Api::of(&cluster, 1);
+    let (server, address) = HttpEndpoint::start().await;
+    let topic = api.create_topic("orders", &[]).await;
+    for url in [format!("http://{address}/hook?code=SECRET"), format!("http://SECRET@{address}/")] {
+        api.subscribe(&topic, &url, &[]).await;
+        let request = server.answer("200 OK").await;
+        let token = request["Token"].as_str().expect("a token");
+        api.sns("ConfirmSubscription", &[("TopicArn", &topic), ("Token", token)]).await.ok();
+    }
+    for path in ["/admin/topics", "/admin/events"] {
+        let (_, page) = api.page(Method::GET, path).await;
+        assert!(page.contains("/hook?…") && !page.contains("SECRET"), "{path}: {page}");
+    }
+    assert_eq!(api.sns("ListSubscriptions", &[]).await.body.matches("SECRET").count(), 2);
 }

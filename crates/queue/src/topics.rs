@@ -124,7 +124,7 @@ impl TopicsPart {
             }
             TopicsPart::HttpEndpoint(_, _, endpoint) => {
                 let policy = endpoint.delivery_policy.as_ref().map_or(0, String::len);
-                512 + endpoint.url.len() + policy
+                512 + endpoint.url.unmasked().len() + policy
             }
             TopicsPart::DeadLetterQueue(..) | TopicsPart::Order(..) => 768,
             TopicsPart::CalledAt(_, _, endpoint) => 768 + endpoint.len(),
@@ -133,7 +133,7 @@ impl TopicsPart {
                 let Subscriber { subscription, http_endpoint, .. } = &ended.subscriber;
                 let filter = subscription.filter.as_ref().map_or(0, |it| it.text().len());
                 let policy = http_endpoint.as_ref().and_then(|it| it.delivery_policy.as_ref());
-                let url = http_endpoint.as_ref().map_or(0, |it| it.url.len());
+                let url = http_endpoint.as_ref().map_or(0, |it| it.url.unmasked().len());
                 2_048 + filter + url + policy.map_or(0, String::len)
             }
         }

@@ -1,7 +1,7 @@
 //! Reads the protocol and the endpoint of a new subscription.
 
 use zonemq_queue::ids::{QueueKey, TopicKey};
-use zonemq_queue::topics::endpoint::{EmailProtocol, Endpoint, url_of_function};
+use zonemq_queue::topics::endpoint::{EmailProtocol, Endpoint, EndpointAddress};
 use zonemq_sqs::shared::{RequestCaller, name_in_emulator_url, queue_of_arn};
 
 use crate::endpoint_url::EndpointUrl;
@@ -44,7 +44,7 @@ pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCal
         protocol @ ("http" | "https") => {
             let url = EndpointUrl::parse(endpoint_text).filter(|url| url.scheme.as_str() == protocol);
             let no_url = || Error::invalid("Endpoint must match the specified protocol");
-            url.ok_or_else(no_url).map(|_| Endpoint::Http(endpoint_text.to_owned()))
+            url.ok_or_else(no_url).map(|_| Endpoint::Http(endpoint_text.into()))
         }
         "lambda" if caller.has_functions => function(endpoint_text, topic),
         "email" if caller.is_for_tests => email(EmailProtocol::Text, endpoint_text, topic),
@@ -77,7 +77,7 @@ fn function(arn: &str, topic: &TopicKey) -> Result<Endpoint, Error> {
         ["arn", _, "lambda", _, _, "function", _, ..]
             if arn.len() <= FUNCTION_ARN_BYTES && arn.bytes().all(is_allowed) =>
         {
-            Ok(Endpoint::Http(url_of_function(arn)))
+            Ok(Endpoint::Http(EndpointAddress::of_function(arn)))
         }
         _ => Err(Error::invalid("Lambda endpoint ARN")),
     }
@@ -92,7 +92,7 @@ fn email(protocol: EmailProtocol, address: &str, topic: &TopicKey) -> Result<End
     let is_part = |part: &str| !part.is_empty() && part.chars().all(is_allowed);
     let parts = address.split_once('@').filter(|_| address.len() <= EMAIL_ADDRESS_BYTES);
     match parts {
-        Some((user, host)) if is_part(user) && is_part(host) => Ok(Endpoint::Email(protocol, address.to_owned())),
+        Some((user, host)) if is_part(user) && is_part(host) => Ok(Endpoint::Email(protocol, address.into())),
         _ => Err(Error::invalid("Email address")),
     }
 }

@@ -41,26 +41,14 @@ impl EndpointUrl {
     }
 }
 
-/// The URL with its password masked.
-pub fn without_password(url: &str) -> String {
+/// The URL as the responses of SNS show it: only its password is masked.
+pub(crate) fn without_password(url: &str) -> String {
     let authority = url.split_once("://").and_then(|(_, rest)| rest.split(['/', '?', '#']).next());
     let user = authority.and_then(|authority| Some(authority.rsplit_once('@')?.0));
     match user.and_then(|user| user.split_once(':')) {
         Some((_, password)) => url.replacen(&format!(":{password}@"), ":****@", 1),
         None => url.to_owned(),
     }
-}
-
-/// A URL without its user, its password, and its query, which often holds a token. Logs and histories use this form,
-/// because people paste them into tickets.
-pub fn without_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else {
-        return url.to_owned();
-    };
-    let (rest, query) = rest.split_once(['?', '#']).map_or((rest, ""), |(rest, _)| (rest, "?…"));
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
-    format!("{scheme}://{host}{path}{query}")
 }
 
 #[cfg(test)]
@@ -91,17 +79,5 @@ mod tests {
         let shown = without_password("http://user:se:cret@a.example/x:y@z");
         assert_eq!(shown, "http://user:****@a.example/x:y@z");
         assert_eq!(without_password("http://a.example/"), "http://a.example/");
-    }
-
-    #[test]
-    fn endpoint_is_named_without_user_password_and_query() {
-        for (url, name) in [
-            ("http://app:8080/hook", "http://app:8080/hook"),
-            ("https://me:p@ss@app/a@b?token=1", "https://app/a@b?…"),
-            ("https://token@app", "https://app"),
-            ("me@example.com", "me@example.com"),
-        ] {
-            assert_eq!(without_credentials(url), name);
-        }
     }
 }

@@ -28,6 +28,6 @@ pub use arn::arn_of_subscription;
 pub use call::{Call, Failure, decode, is_sns_request, needs_no_topic};
 pub use contract::{ContractViolation, Contracts};
 pub use delivery_policy::DeliveryPolicy;
-pub use endpoint_url::{EndpointUrl, without_credentials, without_password};
+pub use endpoint_url::EndpointUrl;
 pub use error::HasOtherAttributes;
 pub use operation::Operation;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey, partition_of};
 use zonemq_queue::topics::command::{Subscriber, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicOutcome};
-use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, Token, function_in};
+use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, Token};
 use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope, SubscriptionOptions};
 use zonemq_sqs::json_size;
 use zonemq_sqs::shared::{RequestCaller, arn_of_queue, arn_of_topic, queue_of_arn};
@@ -63,7 +63,7 @@ fn subscriber(endpoint: Endpoint, attributes: &BTreeMap<String, String>) -> Resu
         delivery_policy: None,
     };
     let wanted = &mut subscriber.wanted;
-    let is_function = matches!(&subscriber.endpoint, Endpoint::Http(url) if function_in(url).is_some());
+    let is_function = matches!(&subscriber.endpoint, Endpoint::Http(url) if url.function().is_some());
     for (name, value) in attributes {
         match change(name, value, &format!("Unknown attribute {name}"))? {
             SubscriptionChange::Form(DeliveryFormat::Raw) if is_function => {
@@ -203,7 +203,7 @@ pub(crate) fn describe(input: &Parameters, caller: &RequestCaller) -> Result<(Co
 /// The protocol and the endpoint of a subscriber.
 fn endpoint_of(subscriber: &Subscriber) -> (&'static str, String) {
     match &subscriber.http_endpoint {
-        Some(server) => (server.protocol(), without_password(server.address())),
+        Some(server) => (server.protocol(), without_password(server.unmasked_address())),
         None => ("sqs", arn_of_queue(&subscriber.subscription.queue)),
     }
 }

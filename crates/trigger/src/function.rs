@@ -33,8 +33,8 @@ const RECOGNITION_TIMEOUT: Duration = Duration::from_secs(10);
 const EMPTY_FROM_SAM: &str = "the call has timed out, because SAM's response is empty. If the handler has no result, as in \
                               .NET, add --returns-nothing, or returns_nothing = true in a queue file";
 
-/// An `http` or `https` URL. It is shown without its password.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An `http` or `https` URL. It is shown without its user, password and query, which often hold a secret.
+#[derive(Clone, PartialEq, Eq)]
 pub struct FunctionUrl(Url);
 
 impl FromStr for FunctionUrl {
@@ -49,10 +49,14 @@ impl FromStr for FunctionUrl {
 
 impl fmt::Display for FunctionUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = self.0.clone();
-        // Fails only without a host, which both schemes require.
-        let _ = shown.set_password(None);
-        shown.fmt(f)
+        let query = if self.0.query().is_some() { "?…" } else { "" };
+        write!(f, "{}{}{query}", self.origin(), self.0.path())
+    }
+}
+
+impl fmt::Debug for FunctionUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -289,6 +293,12 @@ pub(crate) fn cause(mut error: &dyn Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn url_of_a_function_is_shown_without_its_secrets() {
+        let url: FunctionUrl = "http://token:password@app:3002/f?code=1".parse().unwrap();
+        assert_eq!(format!("{url} {url:?}"), "http://app:3002/f?… http://app:3002/f?…");
+    }
 
     #[test]
     fn spellings_of_a_local_url_share_one_server() {

@@ -63,7 +63,8 @@ class Subscriptions:
     def create(self, _logical_id: str, properties: Json, _stack: str) -> Created:
         # Subscribe succeeds for an existing subscription, which this stack would later delete.
         if self.find(properties):
-            raise ValueError(f"The subscription of {properties['Endpoint']} already exists")
+            # The message does not name the endpoint, whose URL may have a secret.
+            raise ValueError("The subscription of this endpoint already exists")
         arn = self.subscribe(properties)
         return arn, {"Arn": arn}
 

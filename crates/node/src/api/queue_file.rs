@@ -13,7 +13,7 @@ use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
 use zonemq_queue::command::{Command, Cooldown, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
-use zonemq_queue::topics::endpoint::Scheme;
+use zonemq_queue::topics::endpoint::{EndpointAddress, Scheme};
 use zonemq_sns::HasOtherAttributes;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 use zonemq_sqs::{Defaults, Identity, OutcomeCode};
@@ -186,7 +186,7 @@ async fn apply_topics(node: &ApiContext, topics: &BTreeMap<String, TopicDefiniti
         for (subscriber, attributes) in &topic.subscribers {
             subscriptions.push(async move {
                 let result = subscribe(node, &arn_of_topic(&key(name)), subscriber, attributes).await;
-                let shown = zonemq_sns::without_password(subscriber);
+                let shown = EndpointAddress::from(subscriber.as_str());
                 result.map_err(|it| it.into_error(format!("subscription of {shown} to the topic {name}")))
             });
         }
@@ -242,7 +242,7 @@ async fn confirm_endpoints(node: &ApiContext, key: &TopicKey, topic: &TopicDefin
         is_for_other_attributes: false,
     })?;
     for endpoint in stored.into_iter().filter_map(|it| it.http_endpoint) {
-        if topic.subscribers.contains_key(&endpoint.url) && !endpoint.confirmation.is_given() {
+        if topic.subscribers.contains_key(endpoint.url.unmasked()) && !endpoint.confirmation.is_given() {
             let arn = arn_of_topic(key);
             let token = endpoint.token.to_string();
             let input = [("TopicArn", arn.as_str()), ("Token", &token)];

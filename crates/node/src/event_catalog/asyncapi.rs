@@ -11,7 +11,6 @@ use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::{Subscriber, TopicDetails};
 use zonemq_queue::topics::contract::Contract;
 use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
-use zonemq_sns::without_password;
 use zonemq_sqs::shared::{arn_of_queue, arn_of_topic};
 
 use crate::cluster_query::large_views::as_text;
@@ -177,8 +176,8 @@ fn message(topic: &TopicDetails) -> Value {
 fn operation(subscriber: &Subscriber, topic: &str) -> Value {
     let subscription = &subscriber.subscription;
     let (protocol, endpoint) = match &subscriber.http_endpoint {
-        Some(server) if server.is_function() => (server.protocol(), json!({"arn": server.address()})),
-        Some(server) => (server.scheme().as_str(), json!({"url": without_password(&server.url)})),
+        Some(server) if server.is_function() => (server.protocol(), json!({"arn": server.url.to_string()})),
+        Some(server) => (server.scheme().as_str(), json!({"url": server.url.to_string()})),
         None => ("sqs", json!({"arn": arn_of_queue(&subscription.queue)})),
     };
     let mut consumer = json!({

@@ -18,7 +18,6 @@ use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::contract::Contract;
 use zonemq_queue::topics::omission::Omission;
 use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope};
-use zonemq_sns::without_password;
 use zonemq_sqs::shared::{arn_of_topic, is_number};
 
 use super::context::CatalogContext;
@@ -70,7 +69,7 @@ struct SubscriberInfo {
     id: String,
     /// The protocol as SNS names it, such as `sqs` or `https`.
     protocol: &'static str,
-    /// Queue name, URL or e-mail address.
+    /// Queue name, URL without its secrets, or e-mail address.
     endpoint: String,
     /// The ARN of the queue, if the subscriber is a queue.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -107,7 +106,7 @@ impl SubscriberInfo {
             id: subscriber.id.to_string(),
             protocol: server.map_or("sqs", |server| server.protocol()),
             endpoint: match server {
-                Some(server) => without_password(server.address()),
+                Some(server) => server.url.to_string(),
                 None => subscription.queue.name.clone(),
             },
             queue_arn: server.is_none().then(|| subscription.queue.arn()),

@@ -7,7 +7,6 @@ use zonemq_admin::messages::Subscriber;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
-use zonemq_sns::without_credentials;
 
 /// The subscribers that are not queues, by their outbox: the hidden queue that holds the messages for a subscriber.
 #[derive(Debug, Default)]
@@ -56,14 +55,10 @@ impl SubscriberNames {
 
 impl Endpoint {
     fn of(endpoint: &HttpEndpoint, id: String) -> Endpoint {
-        let address = endpoint.address();
-        let is_function = endpoint.is_function();
-        let subscriber = if let Some((_, name)) = address.split_once(":function:").filter(|_| is_function) {
-            Subscriber::function(name, id)
-        } else {
-            let name = without_credentials(address);
-            Subscriber { name, id }
+        let subscriber = match endpoint.url.function().and_then(|arn| arn.split_once(":function:")) {
+            Some((_, name)) => Subscriber::function(name, id),
+            None => Subscriber { name: endpoint.url.to_string(), id },
         };
-        Endpoint { subscriber, is_function }
+        Endpoint { subscriber, is_function: endpoint.is_function() }
     }
 }

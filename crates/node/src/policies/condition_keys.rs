@@ -12,7 +12,7 @@ use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::Topic;
 use zonemq_queue::topics::command::{Subscriber, TopicCommand};
-use zonemq_queue::topics::endpoint::{Endpoint, Scheme, function_in};
+use zonemq_queue::topics::endpoint::{Endpoint, Scheme};
 use zonemq_signature::UnixSeconds;
 
 use super::requested_actions::RequestedAction;
@@ -93,11 +93,11 @@ impl RequestContext<'_> {
             TopicCommand::SubscribeWith { subscriber, .. } | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
                 Some(match &subscriber.endpoint {
                     Endpoint::Queue(queue) => ("sqs", queue.arn()),
-                    Endpoint::Http(url) => match function_in(url) {
+                    Endpoint::Http(url) => match url.function() {
                         Some(arn) => ("lambda", arn.to_owned()),
-                        None => (protocol_of(url), url.clone()),
+                        None => (protocol_of(url.unmasked()), url.unmasked().to_owned()),
                     },
-                    Endpoint::Email(protocol, address) => (protocol.as_str(), address.clone()),
+                    Endpoint::Email(protocol, address) => (protocol.as_str(), address.unmasked().to_owned()),
                 })
             }
             TopicCommand::Unsubscribe { topic, subscription }
@@ -217,7 +217,7 @@ fn tag_keys(command: &Command) -> Vec<String> {
 
 fn endpoint_of(subscriber: &Subscriber) -> (&'static str, String) {
     match &subscriber.http_endpoint {
-        Some(server) => (server.protocol(), server.address().to_owned()),
+        Some(server) => (server.protocol(), server.unmasked_address().to_owned()),
         None => ("sqs", subscriber.subscription.queue.arn()),
     }
 }

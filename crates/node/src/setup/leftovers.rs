@@ -102,11 +102,10 @@ async fn topic_leftovers(node: &ApiContext, name: &str, wanted: &TopicDefinition
     let stored = subscribers(node, &topic).await?;
     for stored in stored.into_iter().filter(|it| !it.is_email()) {
         let queue = &stored.subscription.queue;
-        let (subscriber, can_be_in_file) = match &stored.http_endpoint {
-            Some(endpoint) => (&endpoint.url, true),
-            None => (&queue.name, **queue == node.default_queue(&queue.name)),
+        let (subscriber, shown, can_be_in_file) = match &stored.http_endpoint {
+            Some(endpoint) => (endpoint.url.unmasked(), endpoint.url.to_string(), true),
+            None => (queue.name.as_str(), queue.name.clone(), **queue == node.default_queue(&queue.name)),
         };
-        let shown = zonemq_sns::without_password(subscriber);
         match wanted.subscribers.get(subscriber).filter(|_| can_be_in_file) {
             Some(wanted) => {
                 lines.extend(line(

@@ -13,8 +13,8 @@ use http_body_util::Full;
 use rustls::pki_types::ServerName;
 use zonemq_edge::emulator::bridge;
 use zonemq_edge::tls::authorities::Authorities;
-use zonemq_queue::topics::endpoint::{Scheme, function_in};
-use zonemq_sns::{EndpointUrl, without_password};
+use zonemq_queue::topics::endpoint::{EndpointAddress, Scheme};
+use zonemq_sns::EndpointUrl;
 use zonemq_world::{Address, AnyStream, AnyWorld, Host, Network, World};
 
 use super::context::WebhookContext;
@@ -48,11 +48,11 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub(super) async fn find(node: &WebhookContext, url: &str) -> Result<Server, AddressError> {
+    pub(super) async fn find(node: &WebhookContext, url: &EndpointAddress) -> Result<Server, AddressError> {
         let world = &node.world;
         let config = &node.config;
-        let no_url = || AddressError::NoUrl(without_password(url));
-        if let Some(arn) = function_in(url) {
+        let no_url = || AddressError::NoUrl(url.to_string());
+        if let Some(arn) = url.function() {
             let ministack = config.other_services.as_ref().filter(|it| it.is_bridge());
             let ministack = ministack.ok_or(AddressError::NoFunctions)?;
             let address = ministack.address.clone();
@@ -61,8 +61,8 @@ impl Server {
             let uri = format!("http://{address}{}function/{arn}", bridge::OWN_PATHS);
             return Ok(Server { address, tls_name: None, uri: uri.parse().map_err(|_| no_url())?, headers });
         }
-        let uri: Uri = url.parse().map_err(|_| no_url())?;
-        let EndpointUrl { scheme, host, port } = EndpointUrl::parse(url).ok_or_else(no_url)?;
+        let uri: Uri = url.unmasked().parse().map_err(|_| no_url())?;
+        let EndpointUrl { scheme, host, port } = EndpointUrl::parse(url.unmasked()).ok_or_else(no_url)?;
         let named: Address = format!("{host}:{port}").parse().map_err(|_| no_url())?;
         let found = world.network().look_up(&named).await;
         let found = found.map_err(|error| AddressError::NoAddress { host: host.clone(), why: error.to_string() })?;

@@ -23,8 +23,8 @@ use zonemq_queue::topics::command::Subscriber;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
+use zonemq_sns::DeliveryPolicy;
 use zonemq_sns::http_delivery::{self, Confirmation};
-use zonemq_sns::{DeliveryPolicy, without_credentials};
 use zonemq_sqs::shared::Links;
 use zonemq_world::{Clock, Random, World};
 
@@ -197,7 +197,7 @@ impl Worker {
             };
             self.log_failure(server, failure, &why);
             let delay = policy.delay_after(attempts);
-            let url = without_credentials(&server.url);
+            let url = &server.url;
             let next_step = delay.map_or("That was the last try", |_| "It is tried again");
             let hint = format!("{url} {failure}: {why}. {next_step}");
             self.service.mistakes.note(Mistake::NotNotified(self.topic.clone(), hint));
@@ -316,7 +316,7 @@ impl Worker {
     }
 
     fn log_failure(&self, server: &HttpEndpoint, failure: &str, why: &str) {
-        let url = without_credentials(server.address());
+        let url = &server.url;
         let topic = &self.topic.name;
         let sentence = format!("{url}, subscribed to {topic}, {failure}: {why}");
         if self.node.dispatcher.failures.admits(&sentence) {

@@ -99,8 +99,8 @@ fn update_workers(node: &Arc<WebhookContext>, hosts: &Hosts, workers: &mut Worke
         let Some(server) = &subscriber.http_endpoint else {
             continue;
         };
-        if is_paused(node, &server.url)
-            || !subscriber.is_confirmed() && is_from_queue_file(node, &service, &subscriber, &server.url)
+        if is_paused(node, server.url.unmasked())
+            || !subscriber.is_confirmed() && is_from_queue_file(node, &service, &subscriber, server.url.unmasked())
         {
             continue;
         }
@@ -113,7 +113,7 @@ fn update_workers(node: &Arc<WebhookContext>, hosts: &Hosts, workers: &mut Worke
                 if let Some((_, task)) = other {
                     task.abort();
                 }
-                let host = hosts.of(&server.url);
+                let host = hosts.of(server.url.unmasked());
                 let worker = Worker::new(node.clone(), service, host, &subscriber);
                 workers.insert(key, (server.confirmation.clone(), tasks.spawn(worker.run())));
             }
@@ -126,7 +126,7 @@ fn update_workers(node: &Arc<WebhookContext>, hosts: &Hosts, workers: &mut Worke
         if let Some((ended, service)) = ended
             && let Some(server) = &ended.http_endpoint
         {
-            let worker = Worker::new(node.clone(), service, hosts.of(&server.url), &ended);
+            let worker = Worker::new(node.clone(), service, hosts.of(server.url.unmasked()), &ended);
             tasks.spawn(worker.notify_end(ended));
         }
     }

@@ -29,7 +29,7 @@ impl State {
     /// The URLs of all HTTP endpoints that are subscribed.
     pub fn webhook_urls(&self) -> impl Iterator<Item = String> {
         let endpoints = self.topics.webhooks().filter_map(|it| it.http_endpoint);
-        endpoints.map(|endpoint| endpoint.url.clone())
+        endpoints.map(|endpoint| endpoint.url.unmasked().to_owned())
     }
 
     /// Forgets the nodes of the original cluster, and the replies to their requests.

@@ -1,6 +1,6 @@
 //! Endpoints of subscriptions: queues and HTTP servers. Messages for an HTTP server wait in an internal queue, so
 //! that pending deliveries are part of the state. An e-mail address is stored as an HTTP server that can never confirm,
-//! and a Lambda function as one with a [reserved host](function_in).
+//! and a Lambda function as one with a [reserved host](EndpointAddress::function).
 //!
 //! The [glossary](crate#glossary) explains *rules*.
 
@@ -18,24 +18,62 @@ pub enum Endpoint {
     /// A queue, which need not exist.
     Queue(QueueKey),
     /// The URL of an HTTP server.
-    Http(String),
+    Http(EndpointAddress),
     /// An e-mail address. Nothing is sent to it, so its subscription stays pending. Since rules 16.
-    Email(EmailProtocol, String),
+    Email(EmailProtocol, EndpointAddress),
+}
+
+/// The URL or e-mail address of a subscriber. The user, the password and the query of a URL often hold a secret, so it
+/// is printed without them, also by `Debug`. A Lambda function is printed as its ARN.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct EndpointAddress(String);
+
+impl EndpointAddress {
+    /// The text with its secrets: to call the endpoint, to compare it, and for the responses of SNS.
+    pub fn unmasked(&self) -> &str {
+        &self.0
+    }
+
+    /// The ARN, if this is a Lambda function.
+    pub fn function(&self) -> Option<&str> {
+        self.0.strip_prefix(FUNCTION_URL_PREFIX)
+    }
+
+    /// The address under which the Lambda function with this ARN is subscribed.
+    pub fn of_function(arn: &str) -> EndpointAddress {
+        EndpointAddress(format!("{FUNCTION_URL_PREFIX}{arn}"))
+    }
+}
+
+impl From<&str> for EndpointAddress {
+    fn from(text: &str) -> EndpointAddress {
+        EndpointAddress(text.to_owned())
+    }
+}
+
+impl fmt::Display for EndpointAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = self.function().unwrap_or(&self.0);
+        let Some((scheme, rest)) = text.split_once("://") else {
+            return f.write_str(text);
+        };
+        let (rest, query) = rest.split_once(['?', '#']).map_or((rest, ""), |(rest, _)| (rest, "?…"));
+        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
+        write!(f, "{scheme}://{host}{path}{query}")
+    }
+}
+
+impl fmt::Debug for EndpointAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.to_string(), f)
+    }
 }
 
 /// The prefix of the URL of a Lambda function. It has no port, because the port of the server that runs functions can
 /// change. No real host is in the domain `invalid` (RFC 2606).
 const FUNCTION_URL_PREFIX: &str = "http://lambda.zonemq.invalid/";
-
-/// The URL under which the Lambda function with this ARN is subscribed.
-pub fn url_of_function(arn: &str) -> String {
-    format!("{FUNCTION_URL_PREFIX}{arn}")
-}
-
-/// The ARN in the URL of a Lambda function.
-pub fn function_in(url: &str) -> Option<&str> {
-    url.strip_prefix(FUNCTION_URL_PREFIX)
-}
 
 /// The SNS protocols for e-mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -104,7 +142,7 @@ impl Scheme {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HttpEndpoint {
     /// The URL or the e-mail address, as given in the subscription.
-    pub url: String,
+    pub url: EndpointAddress,
     /// The token that confirms the subscription. It is sent only to the endpoint, so it proves control of the endpoint.
     pub token: Token,
     /// Whether the subscription is confirmed.
@@ -117,7 +155,7 @@ impl HttpEndpoint {
     /// The scheme of the URL.
     pub fn scheme(&self) -> Scheme {
         // Endpoints that were subscribed by earlier releases use HTTP.
-        Scheme::of(&self.url).unwrap_or(Scheme::Http)
+        Scheme::of(self.url.unmasked()).unwrap_or(Scheme::Http)
     }
 
     /// The protocol, if this is an e-mail address.
@@ -139,12 +177,12 @@ impl HttpEndpoint {
 
     /// Whether this is a Lambda function.
     pub fn is_function(&self) -> bool {
-        function_in(&self.url).is_some()
+        self.url.function().is_some()
     }
 
     /// The endpoint as the subscriber has named it: a URL with its password, an e-mail address, or an ARN.
-    pub fn address(&self) -> &str {
-        function_in(&self.url).unwrap_or(&self.url)
+    pub fn unmasked_address(&self) -> &str {
+        self.url.function().unwrap_or(self.url.unmasked())
     }
 
     /// Whether this token confirms the subscription. No token confirms an e-mail address.
@@ -219,5 +257,24 @@ impl Token {
     pub fn parse(text: &str) -> Option<Token> {
         let is_hexadecimal = text.len() == 32 && text.bytes().all(|it| it.is_ascii_hexdigit());
         is_hexadecimal.then(|| u128::from_str_radix(text, 16).ok().map(Token)).flatten()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endpoint_is_printed_without_user_password_and_query() {
+        for (url, name) in [
+            ("http://app:8080/hook", "http://app:8080/hook"),
+            ("https://me:p@ss@app/a@b?token=1", "https://app/a@b?…"),
+            ("https://token@app", "https://app"),
+            ("https://app#token", "https://app?…"),
+            ("me@example.com", "me@example.com"),
+        ] {
+            assert_eq!(EndpointAddress::from(url).to_string(), name);
+            assert_eq!(format!("{:?}", Endpoint::Http(url.into())), format!("Http({name:?})"));
+        }
     }
 }

@@ -12,7 +12,7 @@ use crate::queues::attributes::{AttributeChanges, Tags};
 use crate::state::{Context, State};
 use crate::time::Seconds;
 use crate::topics::command::{TopicCommand, TopicError, TopicOutcome};
-use crate::topics::endpoint::{Confirmation, Endpoint, NewSubscriber, Token, function_in};
+use crate::topics::endpoint::{Confirmation, Endpoint, NewSubscriber, Token};
 
 /// The retention period of an outbox: 14 days, the maximum of SQS. The delivery policy of the endpoint gives up
 /// earlier.
@@ -141,7 +141,7 @@ impl State {
         let mut outcome = self.topics.subscribe(topic, id, token, now, new)?;
         // A function needs no confirmation, so it gets the very next publish.
         if outcome == TopicOutcome::Pending(id)
-            && matches!(&new.endpoint, Endpoint::Http(url) if function_in(url).is_some())
+            && matches!(&new.endpoint, Endpoint::Http(url) if url.function().is_some())
             && self.cluster.rules.confirm_functions()
         {
             self.confirm(Some(topic), token, Confirmation::Given)?;

@@ -14,7 +14,7 @@ use zonemq_queue::queues::attributes::{AttributeChanges, Change, DeduplicationSc
 use zonemq_queue::testing::{self, create_queue, create_queue_with, queue_key, topic_key};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::{Part, Publication, TopicCommand};
-use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, url_of_function};
+use zonemq_queue::topics::endpoint::{Endpoint, EndpointAddress, NewSubscriber};
 use zonemq_queue::topics::subscription::{Filter, FilterScope, SubscriptionOptions};
 
 use crate::groups::{Entry, Groups, create_topic, subscribe};
@@ -187,7 +187,7 @@ fn full_channel(rules: RulesVersion) -> Groups {
 /// A function is subscribed, and a message is published before the subscription is confirmed.
 fn functions(rules: RulesVersion) -> Groups {
     let mut groups = Groups::new(rules, 0);
-    let function = url_of_function("arn:aws:lambda:us-east-1:000000000000:function:mail");
+    let function = EndpointAddress::of_function("arn:aws:lambda:us-east-1:000000000000:function:mail");
     for command in [
         create_topic("news"),
         subscribe_with(&topic_key("news"), Endpoint::Http(function), None),
@@ -206,7 +206,7 @@ fn http_endpoints(rules: RulesVersion) -> Groups {
     let home = groups.home_of(&create_topic("news"));
     apply(&mut groups, create_topic("news"));
     for number in 0..6 {
-        let url = Endpoint::Http(format!("http://shop.example/{number}"));
+        let url = Endpoint::Http(format!("http://shop.example/{number}").as_str().into());
         apply(&mut groups, subscribe_with(&topic, url, None));
     }
     let pending: Vec<_> = groups.by_number[&home].state.topics().webhooks().collect();

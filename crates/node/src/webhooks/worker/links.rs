@@ -22,7 +22,7 @@ impl Worker {
             self.links.endpoint.starts_with("https:") && matches!(self.node.config.tls, ClientTls::Off);
         if self.node.config.public_url.is_some()
             || is_behind_proxy
-            || !may_reach_wrong_machine(&self.links.endpoint, &endpoint.url)
+            || !may_reach_wrong_machine(&self.links.endpoint, endpoint.url.unmasked())
         {
             return &self.links;
         }

@@ -188,7 +188,7 @@ fn topics_and_deliveries_round_trip_through_snapshots() {
         called_at: "http://queues.example".to_owned(),
         topic: topic(),
         subscriber: Box::new(NewSubscriber {
-            endpoint: Endpoint::Http("http://127.0.0.1/".to_owned()),
+            endpoint: Endpoint::Http("http://127.0.0.1/".into()),
             wanted: SubscriptionOptions::default(),
             dead_letter_queue: Some(queue()),
             delivery_policy: None,

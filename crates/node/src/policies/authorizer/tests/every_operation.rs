@@ -149,7 +149,7 @@ fn may(state: &State, verified: VerifiedIdentity, operation: &str, input: &str, 
 #[test]
 fn a_key_with_an_empty_policy_may_perform_no_operation() {
     let mut state = state_with(None, Some(NOTHING));
-    let subscription = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
+    let subscription = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.into()));
     for operation in OperationName::ALL {
         let input = of_queues(*operation);
         let may = may(&state, user(), operation.as_str(), &input, false);
@@ -165,7 +165,7 @@ fn a_key_with_an_empty_policy_may_perform_no_operation() {
 #[test]
 fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
     let mut state = state(None);
-    let http_endpoint = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
+    let http_endpoint = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.into()));
     let of_queue = subscribe(&mut state, Endpoint::Queue(queue()));
     for operation in OperationName::ALL {
         let name = operation.as_str();
@@ -231,7 +231,7 @@ fn confirm_subscription_requires_permission_for_the_topic_in_its_token() {
     for (allowed, is_allowed) in [(TOPIC, true), (other.as_str(), false)] {
         let policy = format!(r#"{{"Statement": {{"Effect": "Allow", "Action": "sns:*", "Resource": "{allowed}"}}}}"#);
         let mut state = state_with(None, Some(&policy));
-        subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
+        subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.into()));
         let server = state.topics().webhooks().find_map(|it| it.http_endpoint);
         let input = format!("TopicArn={other}&Token={}", server.expect("subscribed").token);
         assert_eq!(may(&state, user(), "ConfirmSubscription", &input, true), is_allowed);

@@ -143,7 +143,7 @@ fn subscribe(endpoint: Endpoint) -> Command {
 }
 
 fn subscribe_url(url: &str) -> Command {
-    subscribe(Endpoint::Http(url.to_owned()))
+    subscribe(Endpoint::Http(url.into()))
 }
 
 /// A queue, a topic, and two users of their account: one with all permissions, and one without any.
