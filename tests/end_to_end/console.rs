@@ -364,3 +364,11 @@ async fn peek_top_and_status_commands_show_messages_and_nodes() {
     let no_id = cluster.zonemq(&["trace", "not-an-id"]);
     assert_eq!(no_id.status.code(), Some(2), "{no_id:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn errors_of_admin_paths_do_not_repeat_a_long_value_in_full() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let input = json!({"messages": "x".repeat(10_000)});
+    let (status, text) = Api::of(&cluster, 1).post("/admin/queues/orders/delete", &input).await;
+    assert!(status == 422 && text.contains("x…x") && text.len() <= 1_024, "{status}: {text}");
+}

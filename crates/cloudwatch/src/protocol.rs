@@ -7,6 +7,7 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Request, Response, StatusCode};
 use serde_json::{Map, Value, json};
 use zonemq_queue::time::Millis;
+use zonemq_sqs::error_text::shortened;
 use zonemq_sqs::json_size::{self, MAX_VALUES};
 use zonemq_sqs::shared::{signed_service, timestamp, write_text};
 
@@ -107,6 +108,7 @@ impl Protocol {
         request_id: &str,
     ) -> Response<Bytes> {
         let text = |text: &str| Output::Text(text.to_owned());
+        let message = &*shortened(message);
         let party = if status.is_client_error() { "Sender" } else { "Receiver" };
         let fields = match self {
             Protocol::Query => vec![("Type", text(party)), ("Code", text(code)), ("Message", text(message))],

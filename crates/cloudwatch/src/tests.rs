@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
+use crate::protocol::Protocol;
 use crate::question::{Invalid, Question};
 use crate::{Flow, Sample};
 
@@ -63,4 +64,12 @@ fn two_queries_with_the_same_id_are_rejected() {
     };
     assert!(ask(["a", "b"]).is_ok());
     assert_matches!(ask(["a", "a"]), Err(Invalid::Value(_)));
+}
+
+#[test]
+fn long_error_messages_of_cloudwatch_are_shortened() {
+    for protocol in [Protocol::Query, Protocol::Json, Protocol::Cbor] {
+        let response = protocol.write_error(http::StatusCode::BAD_REQUEST, ["A", "B"], &"x".repeat(100_000), "1");
+        assert!((1_000..1_300).contains(&response.body().len()), "{} bytes", response.body().len());
+    }
 }

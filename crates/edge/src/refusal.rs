@@ -2,10 +2,13 @@
 
 use std::fmt::Display;
 
+use axum::body::{Body, HttpBody, to_bytes};
 use axum::http::StatusCode;
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use zonemq_admin::refusals::{CODE_HEADER, NODES_HEADER, RefusalCode};
 use zonemq_queue::command::CommandError;
+use zonemq_sqs::error_text::{MAX_ERROR_BYTES, shortened};
 
 /// Why a request is not served. The response has the reason as one line of text, and its code in headers.
 #[derive(Debug, PartialEq, Eq)]
@@ -72,6 +75,21 @@ impl IntoResponse for Refusal {
         let code = self.code.map(|code| [(CODE_HEADER, code.as_str())]);
         let nodes: Vec<String> = self.nodes.iter().map(u64::to_string).collect();
         let nodes = (!nodes.is_empty()).then(|| [(NODES_HEADER, nodes.join(","))]);
-        (self.status, code, nodes, self.why + "\n").into_response()
+        (self.status, code, nodes, format!("{}\n", shortened(&self.why))).into_response()
     }
+}
+
+/// Shortens an error in plain text that is not a [`Refusal`]. The errors of axum's extractors, for example, repeat an
+/// invalid value in full.
+pub async fn shorten_error(response: Response) -> Response {
+    let is_error = response.status().is_client_error() || response.status().is_server_error();
+    let is_text = response.headers().get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"text/plain"));
+    let is_long = response.body().size_hint().exact().is_some_and(|bytes| bytes > MAX_ERROR_BYTES as u64);
+    if !(is_error && is_text && is_long) {
+        return response;
+    }
+    let (mut head, body) = response.into_parts();
+    let text = to_bytes(body, usize::MAX).await.unwrap_or_default();
+    head.headers.remove(CONTENT_LENGTH);
+    Response::from_parts(head, Body::from(shortened(&String::from_utf8_lossy(&text)).into_owned()))
 }

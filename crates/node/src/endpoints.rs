@@ -10,7 +10,7 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::http::header::{ACCEPT, AUTHORIZATION};
 use axum::http::{Method, Request, Uri};
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::{get, post};
 use futures_util::future;
@@ -22,7 +22,7 @@ use zonemq_edge::door::RequestKind;
 use zonemq_edge::early_close::CloseGuard;
 use zonemq_edge::emulator::forwarding::{self, Forwarding};
 use zonemq_edge::own_paths::is_own_path;
-use zonemq_edge::refusal::Refusal;
+use zonemq_edge::refusal::{Refusal, shorten_error};
 use zonemq_edge::request_body::RequestBody;
 use zonemq_keys::RouterKey;
 use zonemq_regional::caller;
@@ -69,7 +69,8 @@ impl Endpoints {
     pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
         let session = node.api.dispatcher.groups.of_cluster().session.id();
         let router_leases = Arc::new(RouterLeases::new(node.api.world.clock().clone(), session.0));
-        let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
+        let own =
+            TowerToHyperService::new(own_endpoints(node, console, &router_leases).layer(map_response(shorten_error)));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
         Endpoints { router_keys: router_keys.collect(), node: node.api.clone(), own, router_leases }
     }

@@ -8,6 +8,7 @@ use http::{Method, Request, Response, StatusCode};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::topics::command::TopicCommand;
+use zonemq_sqs::error_text::shortened;
 use zonemq_sqs::shared::{caller_of, parameters, write_text};
 use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
 
@@ -225,7 +226,7 @@ fn error_response(error: &Error, request_id: &str) -> Response<Bytes> {
     let mut xml = format!("<ErrorResponse xmlns=\"{NAMESPACE}\"><Error>");
     write_text(&mut xml, "Type", fault);
     write_text(&mut xml, "Code", error.code());
-    write_text(&mut xml, "Message", &error.message);
+    write_text(&mut xml, "Message", &shortened(&error.message));
     xml.push_str("</Error>");
     write_text(&mut xml, "RequestId", request_id);
     xml.push_str("</ErrorResponse>");

@@ -6,6 +6,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::message::SentMessage;
 use zonemq_queue::topics::command::Publication;
+use zonemq_sqs::error_text::shortened;
 use zonemq_sqs::shared::RequestCaller;
 
 use crate::answer::{ResponseEncoder, ResultXml};
@@ -109,7 +110,7 @@ pub(crate) fn batch(input: &Parameters, caller: &RequestCaller) -> Result<(Comma
             match result.map_err(|error| refused(error, Operation::PublishBatch)) {
                 Ok(accepted) => successful.push(with_message_id(entry, &accepted)),
                 Err(error) => {
-                    let entry = entry.text("Code", error.code()).text("Message", &error.message);
+                    let entry = entry.text("Code", error.code()).text("Message", &shortened(&error.message));
                     failed.push(entry.text("SenderFault", &error.status().is_client_error().to_string()));
                 }
             }

@@ -6,6 +6,7 @@ use serde::Serialize;
 use zonemq_queue::command::CommandError;
 
 use crate::error::{Error, ErrorCode, Subject, refused_entry};
+use crate::error_text::shortened;
 use crate::limits;
 use crate::queue_address::is_identifier;
 use crate::shapes::{Structure, Text};
@@ -110,7 +111,7 @@ impl<T> BatchEntries<T> {
                     id,
                     sender_fault: error.code.is_senders_fault(),
                     code: error.code.query_code(),
-                    message: error.message,
+                    message: shortened(&error.message).into_owned(),
                 }),
             }
         }

@@ -16,6 +16,7 @@ mod defaults;
 mod endpoint;
 mod envelope;
 mod error;
+pub mod error_text;
 pub mod json_size;
 mod limits;
 mod md5;

@@ -6,6 +6,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::json;
 
 use crate::caller::signed_service;
+use crate::error_text::shortened;
 use crate::protocol::json::TARGET;
 use crate::protocol::query::write_text;
 use crate::protocol::{OutcomeCode, REQUEST_ID, content_type};
@@ -136,6 +137,7 @@ impl ErrorForm {
     }
 
     fn response(self, status: StatusCode, code: &'static str, message: &str) -> Response<Bytes> {
+        let message = &*shortened(message);
         let mut error = String::new();
         write_text(&mut error, "Code", code);
         write_text(&mut error, "Message", message);

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::content_type;
 use crate::error::{Error, ErrorCode};
+use crate::error_text::shortened;
 use crate::json_size::{MAX_VALUES, has_too_many_values};
 use crate::operation_name::OperationName;
 use crate::shapes::Structure;
@@ -87,7 +88,8 @@ pub(super) fn write_error(error: &Error) -> Bytes {
         framework_message: Option<&'e str>,
     }
 
-    let message = Some(error.message.as_str());
+    let message = shortened(&error.message);
+    let message = Some(&*message);
     let (message, framework_message) = match error.code {
         ErrorCode::UnknownOperation | ErrorCode::UnknownService => (None, None),
         ErrorCode::AccessDenied | ErrorCode::Serialization => (None, message),

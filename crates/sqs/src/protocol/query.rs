@@ -16,6 +16,7 @@ use serde_json::json;
 use super::{content_type, fault};
 use crate::arn::is_account;
 use crate::error::{Error, ErrorCode};
+use crate::error_text::shortened;
 use crate::operation_name::OperationName;
 
 pub use output::write_text;
@@ -190,7 +191,7 @@ impl Refusal {
             "Error": {
                 "Code": self.code,
                 "Detail": null,
-                "Message": self.message,
+                "Message": shortened(&self.message),
                 "Type": fault(self.status),
             },
             "RequestId": request_id,
@@ -202,7 +203,7 @@ impl Refusal {
         let mut xml = format!("<?xml version=\"1.0\"?><ErrorResponse xmlns=\"{NAMESPACE}\"><Error>");
         output::write_text(&mut xml, "Type", fault(self.status));
         output::write_text(&mut xml, "Code", self.code);
-        output::write_text(&mut xml, "Message", &self.message);
+        output::write_text(&mut xml, "Message", &shortened(&self.message));
         xml.push_str("<Detail/></Error>");
         output::write_text(&mut xml, "RequestId", request_id);
         xml.push_str("</ErrorResponse>");

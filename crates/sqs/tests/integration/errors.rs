@@ -19,6 +19,21 @@ pub(crate) fn send(queue: &str, more: &Value) -> Value {
 }
 
 #[test]
+fn long_error_messages_are_shortened_and_keep_their_reason() {
+    over_both(|server| {
+        let queue = server.queue("q", &json!({}));
+        let group = "\"é".repeat(50_000);
+        let single = server.refused("SendMessage", &send(&queue, &json!({"MessageGroupId": group}))).message;
+        let entries = json!([{"Id": "a", "MessageBody": "m", "MessageGroupId": group}]);
+        let batch = server.ok("SendMessageBatch", &json!({"QueueUrl": queue, "Entries": entries}));
+        for message in [&single, batch["Failed"][0]["Message"].as_str().expect("it has failed")] {
+            assert!(message.len() <= 1_024, "{} bytes", message.len());
+            assert!(message.starts_with("Value \"é") && message.contains("MessageGroupId is invalid"), "{message}");
+        }
+    });
+}
+
+#[test]
 fn fifo_queues_require_a_group_and_a_deduplication_id() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({}));
