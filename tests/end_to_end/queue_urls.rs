@@ -91,3 +91,17 @@ async fn with_auth_on_public_queues_are_found_and_errors_reveal_no_regions() {
     assert!(missing.body.contains(MISSING), "{missing:?}");
     assert!(!missing.body.contains("eu-west-1"), "{missing:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn region_in_a_queue_url_is_tried_before_the_region_of_the_signature() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let api = Api::of(&cluster, 1);
+    let client = api.claiming("key", "us-west-1", "sqs");
+    let url = "http://sqs.eu-west-2.localhost.localstack.cloud:4566/000000000000/orders";
+    let describe = json!({"QueueUrl": url, "AttributeNames": ["QueueArn"]});
+    for region in ["us-west-1", "eu-west-2"] {
+        api.claiming("key", region, "sqs").call("CreateQueue", &json!({"QueueName": "orders"})).await.value();
+        let found = client.call("GetQueueAttributes", &describe).await.value();
+        assert_eq!(found["Attributes"]["QueueArn"], format!("arn:aws:sqs:{region}:000000000000:orders"));
+    }
+}

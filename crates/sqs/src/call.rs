@@ -31,7 +31,7 @@ pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity
     decode_for(request, defaults, identity, None)
 }
 
-/// Whether a request addresses a queue by its URL, and neither that URL nor a signature names the region.
+/// Whether a request addresses a queue by its URL, and neither the path of that URL nor a signature names the region.
 pub fn leaves_region_open(request: &Request<Bytes>, defaults: &Defaults) -> bool {
     let protocol = Protocol::of(request);
     let input = protocol.input(request);
@@ -60,11 +60,16 @@ pub fn decode_for(
     let Plan { command, completion } =
         planned.map_err(|error| Failure { operation: Some(operation), refusal: protocol.refusal(error) })?;
     let is_management_command = command.as_ref().is_some_and(Command::changes_queues);
+    let in_other_region = command.as_ref().and_then(Command::queue).filter(|queue| queue.region != caller.region);
+    let in_callers_region = in_other_region
+        .filter(|_| operation.takes_queue_url() && !caller.policies_apply)
+        .map(|queue| Box::new(QueueKey { region: caller.region.to_owned(), ..queue.clone() }));
     let is_unsigned = *identity == Identity::Anonymous;
     Ok(Call {
         protocol,
         operation,
         names_region: caller.names_region,
+        in_callers_region,
         unsigned_url: is_unsigned.then(|| format!("{}{}", caller.endpoint(), caller.path)),
         requester: is_management_command.then(|| caller.requester()),
         command,
@@ -79,6 +84,7 @@ pub struct Call {
     protocol: Protocol,
     operation: OperationName,
     names_region: bool,
+    in_callers_region: Option<Box<QueueKey>>,
     /// The URL of an unsigned request, which AWS repeats when it denies access.
     unsigned_url: Option<String>,
     command: Option<Command>,
@@ -95,6 +101,11 @@ impl Call {
     /// Whether the request has a signature that names a region.
     pub fn names_region(&self) -> bool {
         self.names_region
+    }
+
+    /// The queue of the same name in the caller's region, if the queue URL has selected another region.
+    pub fn queue_in_callers_region(&self) -> Option<&QueueKey> {
+        self.in_callers_region.as_deref()
     }
 
     /// The command for the replicated state. Absent if the request alone determines the response (no entry of a batch

@@ -11,7 +11,7 @@ use zonemq_queue::ids::QueueKey;
 
 use crate::arn::is_account;
 use crate::defaults::Defaults;
-use crate::endpoint::{Endpoint, transport};
+use crate::endpoint::{Endpoint, host, transport};
 use crate::limits;
 use crate::shapes::split_last_segment;
 
@@ -43,7 +43,7 @@ pub(crate) struct Caller<'r> {
     pub(crate) account: &'r str,
     access_key: Option<&'r str>,
     pub(crate) region: &'r str,
-    /// Whether the request names its region. If not, the queue URL may.
+    /// Whether the request has a signature, which names a region.
     pub(crate) names_region: bool,
     /// The queue to which the server has resolved the request, if any. It replaces the queue that the request names.
     pub(crate) resolved_queue: Option<&'r QueueKey>,
@@ -128,6 +128,11 @@ impl<'r> Caller<'r> {
     /// Where the caller reaches the service. Queue URLs in responses start with it.
     pub(crate) fn endpoint(&self) -> Endpoint {
         Endpoint::of(self.request, self.defaults)
+    }
+
+    /// The host to which the request was sent.
+    pub(crate) fn host(&self) -> &'r str {
+        host(self.request)
     }
 
     /// The caller's identity, for the audit trail of changes.

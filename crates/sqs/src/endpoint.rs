@@ -93,7 +93,7 @@ fn is_service_host_without_port(host: &str, listen_address: SocketAddr) -> bool 
     host == "localhost" || address.is_ok_and(|it| it.is_loopback() || it == listen_address.ip())
 }
 
-fn host(request: &Request<Bytes>) -> &str {
+pub(crate) fn host(request: &Request<Bytes>) -> &str {
     request
         .headers()
         .get(HOST)

@@ -1,10 +1,13 @@
 //! Finds the intended queue of a request whose named queue does not exist. A request normally goes to the named queue
-//! first, so only requests for missing queues pay for the search. The request is then repeated for another queue in two
-//! cases.
+//! first, so only requests for missing queues pay for the search. The request is then repeated for another queue in three
+//! cases:
 //!
-//! If a configuration file of ElasticMQ defines a queue of that name, the request means that queue, in the default account
-//! and region. If the request has no signature and no region in its URL, it means the account's only queue of that name, in
-//! whichever region.
+//! - If a configuration file of ElasticMQ defines a queue of that name, the request means that queue, in the default
+//!   account and region.
+//! - If the URL names another region than the caller's, the request means the queue in the caller's region. Queue URLs
+//!   begin with the address that the client has called, whose host may have any region in it.
+//! - If the request has no signature and no region in the path of its URL, it means the account's only queue of that name,
+//!   in whichever region.
 
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -57,8 +60,9 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
         let has_queue = |state: &State| state.visibility_timeout(queue).is_some();
         !replica.is_some_and(|it| it.group.read(has_queue))
     };
+    let may_be_elsewhere = !call.names_region() || call.queue_in_callers_region().is_some();
     elasticmq_file(node).is_some()
-        || (!call.names_region() && call.command().and_then(Command::queue).is_some_and(is_unknown))
+        || (may_be_elsewhere && call.command().and_then(Command::queue).is_some_and(is_unknown))
 }
 
 /// Executes a call, and repeats it for the intended queue if the named queue does not exist. The request id from a
@@ -97,7 +101,11 @@ pub(super) async fn answer(
         Err(missed) => *missed,
     };
     let names_no_region = zonemq_sqs::leaves_region_open(&kept.request, defaults);
-    let call = match intended_queue(node, &missed.queue, names_no_region).await {
+    let in_callers_region = match &missed.call {
+        Call::Queues(call) if call.names_region() || names_no_region => call.queue_in_callers_region().cloned(),
+        _ => None,
+    };
+    let call = match intended_queue(node, &missed.queue, names_no_region).await.map(|it| it.or(in_callers_region)) {
         Ok(Some(queue)) => kept.decode_for(node, &queue),
         Ok(None) => return explain(node, missed, request_id).await,
         Err(why) => return missed.call.unavailable(&why, request_id),
@@ -117,10 +125,10 @@ pub(super) async fn answer(
             answered = execution::answer_in(mode, node, caller, call, by, request_id).await;
         }
     }
-    answered.unwrap_or_else(|missed| {
-        missed.note(node);
-        missed.into_response(request_id)
-    })
+    match answered {
+        Ok(response) => response,
+        Err(missed) => explain(node, *missed, request_id).await,
+    }
 }
 
 /// Returns the queue to try instead of `named`, which was not found. `names_no_region` says that the request names no

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::Request;
 use serde_json::{Value, json};
-use zonemq_queue::cluster::requester::Transport;
+use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::{Defaults, Identity, decode, is_certainly_sqs_request};
@@ -128,6 +128,36 @@ fn queue_urls_have_the_path_of_aws_in_every_region_and_may_name_the_region() {
             assert_eq!(messages, count, "{url}");
         }
     });
+}
+
+#[test]
+fn region_in_a_queue_url_wins_unless_signatures_are_required() {
+    let signed = Identity::Signed {
+        account: "000000000000".to_owned(),
+        access_key: "k".to_owned(),
+        region: "us-west-1".to_owned(),
+        who: VerifiedIdentity::Root,
+    };
+    for (host, path) in [
+        ("sqs.eu-west-2.localhost.localstack.cloud:4566", "/000000000000/orders"),
+        ("eu-west-2.queue.localhost.localstack.cloud:4566", "/000000000000/orders"),
+        ("sqs.eu-west-2.localstack:4566", "/000000000000/orders"),
+        ("localhost:4566", "/queue/eu-west-2/000000000000/orders"),
+    ] {
+        let in_body = request(Protocol::Json, "PurgeQueue", &json!({"QueueUrl": format!("http://{host}{path}")}));
+        let mut at_url = get(&format!("{path}?Action=PurgeQueue"));
+        set_header(&mut at_url, "host", host);
+        for mut purge in [in_body, at_url] {
+            set_header(
+                &mut purge,
+                "authorization",
+                "AWS4-HMAC-SHA256 Credential=k/20260101/us-west-1/sqs/aws4_request",
+            );
+            assert_eq!(asked_for(&purge).region, "eu-west-2", "{host}{path}");
+            let verified = decode(&purge, &Defaults::default(), &signed).expect("a call");
+            assert_eq!(verified.command().and_then(Command::queue).expect("a queue").region, "us-west-1");
+        }
+    }
 }
 
 #[test]

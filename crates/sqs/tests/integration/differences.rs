@@ -164,13 +164,13 @@ const DIFFERENCES: &[Difference] = &[
         *at_queue.uri_mut() = "/000000000000/q".parse().expect("a URI");
         assert!(server.send("PurgeQueue", &at_queue).is_ok());
     }),
-    ("a queue is not found if the signature names another region than the queue URL", |server| {
-        let queue = server.queue("q", &json!({}));
-        let mut elsewhere = request(server.protocol, "PurgeQueue", &json!({"QueueUrl": queue}));
+    ("the signature may name another region than the queue URL", |server| {
+        server.queue("q", &json!({}));
+        let url = "http://sqs.us-east-1.localhost.localstack.cloud:4566/000000000000/q";
+        let mut elsewhere = request(server.protocol, "PurgeQueue", &json!({"QueueUrl": url}));
         let signature = "AWS4-HMAC-SHA256 Credential=a/20261220/eu-north-1/sqs/aws4_request";
         set_header(&mut elsewhere, "authorization", signature);
-        let refused = server.send("PurgeQueue", &elsewhere).expect_err("no queue there");
-        assert_eq!(refused.code, "AWS.SimpleQueueService.NonExistentQueue");
+        assert!(server.send("PurgeQueue", &elsewhere).is_ok());
     }),
     ("a change of DeduplicationScope only affects later messages", |server| {
         let queue = server.fifo("q", &json!({"ContentBasedDeduplication": "true"}));
