@@ -9,7 +9,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::TopicKey;
 use zonemq_queue::queues::access_policy::of_topic;
 use zonemq_queue::topics::command::{TopicAttributes, TopicCommand, TopicOutcome};
-use zonemq_sqs::shared::{RequestCaller, arn_of_topic};
+use zonemq_sqs::shared::{RESERVED_TAG, RequestCaller, arn_of_topic, has_reserved_prefix};
 
 use crate::answer::{ResponseEncoder, ResultXml};
 use crate::arn;
@@ -194,6 +194,9 @@ fn tags(input: &Parameters) -> Result<BTreeMap<String, String>, Error> {
         let value = tag.0.remove("Value").unwrap_or_default();
         if !(1..=TAG_KEY_CHARACTERS).contains(&key.chars().count()) || value.chars().count() > TAG_VALUE_CHARACTERS {
             return Err(Error::invalid("Tags"));
+        }
+        if has_reserved_prefix(&key) {
+            return Err(Error::invalid(format!("Tags Reason: {RESERVED_TAG}")));
         }
         if tags.insert(key, value).is_some() {
             return Err(Error::invalid("Duplicated keys are not allowed."));

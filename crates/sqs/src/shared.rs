@@ -16,6 +16,7 @@ pub use crate::envelope::envelope;
 pub use crate::message_attributes::is_number;
 pub use crate::protocol::query::write_text;
 pub use crate::queue_address::name_in_emulator_url;
+pub use crate::tags::{RESERVED_TAG, has_reserved_prefix};
 pub use crate::topic_signatures::{
     CERTIFICATE, Links, Proof, Signature, SignatureVersion, Signatures, Signed, notification_to_sign, timestamp,
 };

@@ -14,12 +14,21 @@ pub(crate) type TagsInput<'a> = BTreeMap<Text<'a>, Option<Text<'a>>>;
 /// The prefix that AWS reserves for itself, in keys and in values.
 const RESERVED_PREFIX: &str = "aws:";
 
+/// The error message for a tag with the reserved prefix.
+pub const RESERVED_TAG: &str = "Caller is an end user and not allowed to mutate system tags";
+
+/// Whether a key or value begins with the reserved prefix, in any letter case.
+pub fn has_reserved_prefix(text: &str) -> bool {
+    text.get(..RESERVED_PREFIX.len()).is_some_and(|start| start.eq_ignore_ascii_case(RESERVED_PREFIX))
+}
+
 /// Checks each tag. The replicated state checks how many tags a queue has.
 pub(crate) fn checked(input: TagsInput<'_>) -> Result<Tags, Error> {
     input
         .into_iter()
         .map(|(key, value)| {
             check_key(key.as_str())?;
+            check_prefix(key.as_str())?;
             check_characters("keys", key.as_str())?;
             let null = || Error::invalid_parameter("the parameter 'value' may not be null");
             let value = value.ok_or_else(null)?;
@@ -29,7 +38,8 @@ pub(crate) fn checked(input: TagsInput<'_>) -> Result<Tags, Error> {
         .collect()
 }
 
-/// Checks the key of a tag that is set or removed.
+/// Checks the key of a tag that is set or removed. Queues of earlier releases can have keys such as `AWS:team`, which
+/// must stay removable.
 pub(crate) fn check_key(key: &str) -> Result<(), Error> {
     if !(1..=limits::TAG_KEY_CHARACTERS).contains(&key.chars().count()) {
         return Err(Error::invalid_parameter(format!(
@@ -37,7 +47,7 @@ pub(crate) fn check_key(key: &str) -> Result<(), Error> {
             limits::TAG_KEY_CHARACTERS
         )));
     }
-    check_prefix(key)
+    if key.starts_with(RESERVED_PREFIX) { Err(Error::invalid_parameter(RESERVED_TAG)) } else { Ok(()) }
 }
 
 fn check_value(value: &str) -> Result<(), Error> {
@@ -52,10 +62,7 @@ fn check_value(value: &str) -> Result<(), Error> {
 }
 
 fn check_prefix(text: &str) -> Result<(), Error> {
-    if text.starts_with(RESERVED_PREFIX) {
-        return Err(Error::invalid_parameter("Caller is an end user and not allowed to mutate system tags"));
-    }
-    Ok(())
+    if has_reserved_prefix(text) { Err(Error::invalid_parameter(RESERVED_TAG)) } else { Ok(()) }
 }
 
 fn check_characters(what: &str, text: &str) -> Result<(), Error> {

@@ -151,3 +151,23 @@ fn unknown_attribute_of_a_new_topic_or_subscription_is_named() {
         server.refuses(operation, &input, (400, "InvalidParameter", &why));
     }
 }
+
+#[test]
+fn tag_keys_of_topics_cannot_have_the_reserved_prefix() {
+    let mut server = server_with_a_topic();
+    let message = "Invalid parameter: Tags Reason: Caller is an end user and not allowed to mutate system tags";
+    for (operation, resource) in [("TagResource", ("ResourceArn", TOPIC)), ("CreateTopic", ("Name", "new"))] {
+        for key in ["aws:team", "AWS:team"] {
+            let input = [resource, ("Tags.member.1.Key", key), ("Tags.member.1.Value", "shop")];
+            server.refuses(operation, &input, (400, "InvalidParameter", message));
+        }
+    }
+}
+
+#[test]
+fn long_error_messages_of_sns_are_shortened() {
+    let protocol = "\"".repeat(100_000);
+    let refused = server_with_a_topic().call("Subscribe", &[("TopicArn", TOPIC), ("Protocol", &protocol)]);
+    let (_, _, message) = refused.expect_err("no such protocol");
+    assert!(message.contains("does not support this protocol") && message.len() <= 1_024, "{} bytes", message.len());
+}
