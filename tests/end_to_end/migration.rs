@@ -261,6 +261,24 @@ async fn start_names_each_stored_setting_that_has_left_the_queue_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn fifo_queue_of_an_elasticmq_config_can_have_a_standard_dead_letter_queue() {
+    let file = "queues.jobs { fifo = true, deadLettersQueue { name = failed, maxReceiveCount = 1 } }";
+    let server = Server::ready(&[("q.conf", file)], "--queues q.conf").await;
+    let api = &server.api;
+    let send =
+        json!({"QueueUrl": "jobs.fifo", "MessageBody": "m", "MessageGroupId": "g", "MessageDeduplicationId": "d"});
+    api.call("SendMessage", &send).await.value();
+    api.call("ReceiveMessage", &json!({"QueueUrl": "jobs.fifo", "VisibilityTimeout": 0})).await.value();
+    assert_eq!(api.call("ReceiveMessage", &json!({"QueueUrl": "jobs.fifo"})).await.value(), json!({}));
+    assert_eq!(receive(api, "failed").await, "m");
+
+    let policy = attributes(api, "jobs.fifo").await["RedrivePolicy"].take();
+    let set = json!({"QueueUrl": "jobs.fifo", "Attributes": {"RedrivePolicy": policy}});
+    let refused = api.call("SetQueueAttributes", &set).await;
+    assert!(refused.body.contains("must be same type of queue"), "{refused:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn elasticmq_config_can_enable_creating_queues_on_first_use() {
     let file = "auto-create-queues { enabled = true, template { defaultVisibilityTimeout = 7s } }";
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf").await;

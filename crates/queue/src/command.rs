@@ -28,7 +28,7 @@ use crate::time::{Millis, Seconds};
 use crate::topics::command::{Publication, SubscriptionsOf, TopicCommand};
 
 pub use decisions::Decisions;
-pub use error::{CommandError, MasterKeyError};
+pub use error::{CommandError, MasterKeyError, OTHER_TAGS};
 pub use event::{Applied, Event, Moved};
 pub use outcome::{Notified, Outcome, Reply, Sending};
 
@@ -83,7 +83,7 @@ pub struct Request {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Command {
-    /// Creates a queue. Also succeeds if a queue of this name exists and has the given attributes.
+    /// Creates a queue. Also succeeds if a queue of this name exists and has the given attributes and tags.
     CreateQueue {
         queue: QueueKey,
         /// The attributes that the client has set. The others get their defaults.

@@ -1,7 +1,7 @@
 //! The errors of SQS: shape, code, HTTP status and message.
 
 use http::StatusCode;
-use zonemq_queue::command::{CommandError, MasterKeyError};
+use zonemq_queue::command::{CommandError, MasterKeyError, OTHER_TAGS};
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::time::Seconds;
 
@@ -55,6 +55,9 @@ pub(crate) enum ErrorCode {
 }
 
 const DISK_IS_FULL: &str = "The cluster's disks are full. Messages can still be received and deleted. Sending works again once there is space.";
+
+/// AWS writes two full stops.
+pub(crate) const DEAD_LETTER_QUEUE_OF_OTHER_TYPE: &str = "Dead-letter queue must be same type of queue as the source..";
 
 /// Namespace of an error's shape. Errors outside the model of SQS come from the framework on which AWS built SQS.
 const MODEL: &str = "com.amazonaws.sqs";
@@ -257,12 +260,12 @@ impl Subject {
 }
 
 fn queue_name_exists(attribute: &str) -> Error {
-    let message = format!("A queue already exists with the same name and a different value for attribute {attribute}");
+    let kind = if attribute == OTHER_TAGS { "" } else { "attribute " };
+    let message = format!("A queue already exists with the same name and a different value for {kind}{attribute}");
     Error::new(ErrorCode::QueueNameExists, message)
 }
 
 /// Translates errors of the replicated state into those of SQS.
-#[expect(clippy::too_many_lines, reason = "a flat list of errors")]
 pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
     let invalid_handle = |reason: &str| Error::invalid_value(subject.value(), "ReceiptHandle", reason);
     let invalid_redrive_policy = |reason: &str| Error::invalid_value(subject.value(), "RedrivePolicy", reason);
@@ -282,10 +285,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
              allowed only when the value of DeduplicationScope is messageGroup.",
         ),
         CommandError::DeadLetterQueueDoesNotExist => invalid_redrive_policy("Dead letter target does not exist."),
-        CommandError::DeadLetterQueueOfOtherType => {
-            // AWS writes two full stops.
-            invalid_redrive_policy("Dead-letter queue must be same type of queue as the source..")
-        }
+        CommandError::DeadLetterQueueOfOtherType => invalid_redrive_policy(DEAD_LETTER_QUEUE_OF_OTHER_TYPE),
         CommandError::DeadLetterQueueNotAllowed => Error::invalid_value(
             subject.redrive_policy_short_form(),
             "RedrivePolicy",

@@ -3,15 +3,19 @@
 //! executed like those of a client, so the same validation applies.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{Request, request};
 use bytes::Bytes;
 use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
 use zonemq_queue::cluster::requester::{Transport, VerifiedIdentity};
-use zonemq_queue::command::{Command, Cooldown, Outcome};
+use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome};
 use zonemq_queue::ids::TopicKey;
+use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::topics::command::{Subscriber, SubscriptionsOf, TopicCommand, TopicOutcome};
 use zonemq_queue::topics::endpoint::{EndpointAddress, Scheme};
 use zonemq_sns::HasOtherAttributes;
@@ -28,6 +32,7 @@ use crate::routing::dispatcher::Unavailable;
 
 const REDRIVE: &str = "RedrivePolicy";
 const RETENTION: &str = "MessageRetentionPeriod";
+const RULES_PAUSE: Duration = Duration::from_millis(100);
 
 /// Why a file cannot be applied.
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +56,10 @@ struct Refusal {
 }
 
 impl Refusal {
+    fn because(why: impl Display) -> Refusal {
+        Refusal { code: "", message: why.to_string(), is_for_other_attributes: false }
+    }
+
     fn into_error(self, what: String) -> ApplyError {
         let why = self.message;
         ApplyError::Refused { what, why }
@@ -92,7 +101,7 @@ pub(crate) async fn apply(node: &ApiContext) -> Result<(), ApplyError> {
 }
 
 /// Creates a missing queue from a template of the file. The template's dead-letter queue is created and set too, unless it
-/// is this queue itself, or only one of the two is FIFO.
+/// is this queue itself.
 pub(crate) async fn create_on_demand(
     node: &ApiContext,
     name: &str,
@@ -101,11 +110,19 @@ pub(crate) async fn create_on_demand(
     let creating = async {
         create_queue(node, name, template).await?;
         let target = template.dead_letters.as_ref().map(|(target, _)| target);
-        let Some(target) = target.filter(|it| *it != name && is_fifo(it) == is_fifo(name)) else {
+        let Some(target) = target.filter(|it| *it != name) else {
             return Ok(());
         };
         if attributes_of(node, target).await?.is_none() {
-            create_queue(node, target, template).await?;
+            let own = node.config.setup.file.as_ref().and_then(|file| file.template(target));
+            create_queue(node, target, own.unwrap_or(template)).await?;
+        }
+        if is_fifo(target) != is_fifo(name) {
+            tracing::warn!(
+                queue = name,
+                dead_letter_queue = target,
+                "AWS would refuse this pair, because only one is FIFO"
+            );
         }
         set_dead_letters(node, name, template).await
     };
@@ -158,6 +175,14 @@ async fn update_queue(node: &ApiContext, name: &str, queue: &QueueDefinition, st
 }
 
 async fn set_dead_letters(node: &ApiContext, name: &str, queue: &QueueDefinition) -> Result<(), Refusal> {
+    if let Some((target, max_receive_count)) = &queue.dead_letters
+        && is_fifo(target) != is_fifo(name)
+        && node.config.setup.file.as_ref().is_some_and(|file| file.is_of_elasticmq)
+    {
+        let dead_letter_queue = node.default_queue(target);
+        let policy = RedrivePolicy { dead_letter_queue, max_receive_count: *max_receive_count };
+        return set_dead_letters_of_other_type(node, name, policy).await;
+    }
     let dead_letter_policy = queue.dead_letters.as_ref().map(|(target, max_receive_count)| {
         let target = arn_of_queue(&node.default_queue(target));
         json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count }).to_string()
@@ -167,6 +192,20 @@ async fn set_dead_letters(node: &ApiContext, name: &str, queue: &QueueDefinition
     };
     let input = json!({ "QueueUrl": name, "Attributes": { REDRIVE: policy } });
     sqs(node, "SetQueueAttributes", &input).await.map(drop)
+}
+
+/// Pairs a FIFO queue with a standard queue, as only ElasticMQ allows. The SQS protocol would refuse this request.
+async fn set_dead_letters_of_other_type(node: &ApiContext, name: &str, policy: RedrivePolicy) -> Result<(), Refusal> {
+    let changes = AttributeChanges { redrive_policy: Some(Change::Set(policy)), ..AttributeChanges::default() };
+    let command = Command::SetQueueAttributes { queue: node.default_queue(name), changes: Box::new(changes) };
+    let deadline = Instant::now() + node.config.request_timeout;
+    loop {
+        match node.dispatcher.execute_borrowed(&command, None).await.map_err(Refusal::because)? {
+            // The data of the last release gets the rules for this pair shortly after the start.
+            Err(CommandError::DeadLetterQueueOfOtherType) if Instant::now() < deadline => sleep(RULES_PAUSE).await,
+            reply => return reply.map(drop).map_err(Refusal::because),
+        }
+    }
 }
 
 async fn apply_topics(node: &ApiContext, topics: &BTreeMap<String, TopicDefinition>) -> Result<(), ApplyError> {
@@ -236,11 +275,7 @@ async fn confirm_endpoints(node: &ApiContext, key: &TopicKey, topic: &TopicDefin
     if !topic.subscribers.keys().any(|it| is_http_endpoint(it)) {
         return Ok(());
     }
-    let stored = subscribers(node, key).await.map_err(|why| Refusal {
-        code: "",
-        message: why.to_string(),
-        is_for_other_attributes: false,
-    })?;
+    let stored = subscribers(node, key).await.map_err(Refusal::because)?;
     for endpoint in stored.into_iter().filter_map(|it| it.http_endpoint) {
         if topic.subscribers.contains_key(endpoint.url.unmasked()) && !endpoint.confirmation.is_given() {
             let arn = arn_of_topic(key);

@@ -34,7 +34,6 @@ pub(super) async fn create_with_dead_letter_queue(
     if let Command::CreateQueue { queue, attributes, cooldown, .. } = command
         && let Some(Change::Set(policy)) = &attributes.redrive_policy
         && policy.dead_letter_queue != *queue
-        && policy.dead_letter_queue.is_fifo() == queue.is_fifo()
     {
         let create = Command::CreateQueue {
             queue: policy.dead_letter_queue.clone(),
@@ -46,15 +45,18 @@ pub(super) async fn create_with_dead_letter_queue(
         drop(node.dispatcher.execute_borrowed(&create, by).await?);
     }
     let reply = node.dispatcher.execute_borrowed(command, by).await?;
-    let (Err(CommandError::QueueNameExists { .. }), Command::CreateQueue { queue, attributes, .. }) = (&reply, command)
+    let (Err(CommandError::QueueNameExists { .. }), Command::CreateQueue { queue, attributes, tags, .. }) =
+        (&reply, command)
     else {
         return Ok(reply);
     };
     // The queue exists with other attributes. In a chain of dead-letter queues, the request for the previous queue has
     // created it with default settings, so apply the requested ones.
-    let queue = queue.clone();
-    let changes = attributes.clone();
-    let set = Command::SetQueueAttributes { queue, changes };
+    let set = Command::SetQueueAttributes { queue: queue.clone(), changes: attributes.clone() };
     drop(node.dispatcher.execute_borrowed(&set, by).await?);
+    if !tags.is_empty() {
+        let tag = Command::TagQueue { queue: queue.clone(), tags: tags.clone() };
+        drop(node.dispatcher.execute_borrowed(&tag, by).await?);
+    }
     node.dispatcher.execute_borrowed(command, by).await
 }

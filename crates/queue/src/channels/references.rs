@@ -88,7 +88,7 @@ impl State {
         match command {
             Command::CreateQueue { queue, .. } | Command::SetQueueAttributes { queue, .. } => {
                 for target in referenced {
-                    self.catalog.check_dead_letter_queue(queue, target)?;
+                    self.catalog.check_dead_letter_queue(queue, target, self.cluster.rules)?;
                 }
                 Ok(Outcome::Done)
             }

@@ -9,6 +9,9 @@ use crate::cluster::members::MemberError;
 use crate::spread::Spread;
 use crate::topics::command::TopicError;
 
+/// The `attribute` of [`CommandError::QueueNameExists`] if only the tags differ.
+pub const OTHER_TAGS: &str = "tags";
+
 /// Why a command failed. Except with `CopiesPending` and `RequestAbandoned`, the change that it asked for was not made.
 /// Maintenance that was due, such as dropping expired messages, may still have happened.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
@@ -19,7 +22,7 @@ pub enum CommandError {
     /// CreateQueue: a queue of this name has another value for an attribute.
     #[error("a queue of this name exists with another value for {attribute}")]
     QueueNameExists {
-        /// SQS's name of the first attribute that differs.
+        /// SQS's name of the first attribute that differs, or [`OTHER_TAGS`].
         attribute: String,
     },
     /// The queue never issued this handle.
@@ -68,7 +71,8 @@ pub enum CommandError {
     /// CreateQueue, SetQueueAttributes: the dead-letter queue does not exist.
     #[error("the dead-letter queue does not exist")]
     DeadLetterQueueDoesNotExist,
-    /// CreateQueue, SetQueueAttributes: only one of source and dead-letter queue is FIFO.
+    /// CreateQueue, SetQueueAttributes: only one of source and dead-letter queue is FIFO. Since rules 19, only the
+    /// protocol layer checks this.
     #[error("the dead-letter queue is of another type than its source")]
     DeadLetterQueueOfOtherType,
     /// CreateQueue, SetQueueAttributes: the RedriveAllowPolicy of the dead-letter queue excludes this source.

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::channels::Channels;
+use crate::cluster::rules::RulesVersion;
 use crate::collections::paged_map::PagedMap;
 use crate::collections::paged_set::PagedSet;
-use crate::command::{CommandError, Cooldown, Outcome, Reply};
+use crate::command::{CommandError, Cooldown, OTHER_TAGS, Outcome, Reply};
 use crate::ids::{QueueId, QueueKey};
 use crate::message::ContentLocation;
 use crate::queues::access_policy;
@@ -135,13 +136,15 @@ impl Catalog {
         &mut self,
         now: Millis,
         key: &QueueKey,
-        changes: &AttributeChanges,
-        tags: &Tags,
+        (changes, tags): (&AttributeChanges, &Tags),
         cooldown: Cooldown,
         channels: &Channels,
+        rules: RulesVersion,
     ) -> Result<(), CommandError> {
         if let Some(queue) = self.queues.get(key) {
-            return match changes.first_difference(&queue.attributes) {
+            let has_other_tags =
+                rules.compares_queue_tags() && tags.iter().any(|(key, value)| queue.tags.get(key) != Some(value));
+            return match changes.first_difference(&queue.attributes).or(has_other_tags.then_some(OTHER_TAGS)) {
                 None => Ok(()),
                 Some(attribute) => Err(CommandError::QueueNameExists { attribute: attribute.to_owned() }),
             };
@@ -155,7 +158,7 @@ impl Catalog {
         }
         let mut attributes = QueueAttributes::defaults_for(key);
         changes.apply_to(&mut attributes);
-        self.check_attributes(key, &attributes, channels)?;
+        self.check_attributes(key, &attributes, channels, rules)?;
         self.note_dead_letter_queue(key, None, &attributes);
         self.created += 1;
         let entry = CatalogEntry {
@@ -225,12 +228,13 @@ impl Catalog {
         key: &QueueKey,
         changes: &AttributeChanges,
         channels: &Channels,
+        rules: RulesVersion,
     ) -> Result<(), CommandError> {
         let old = Arc::clone(&self.find(key)?.attributes);
         let mut attributes = old.as_ref().clone();
         changes.apply_to(&mut attributes);
         if changes.redrive_policy.is_some() || attributes.fifo != old.fifo {
-            self.check_attributes(key, &attributes, channels)?;
+            self.check_attributes(key, &attributes, channels, rules)?;
         }
         self.note_dead_letter_queue(key, Some(&old), &attributes);
         let entry = self.find_mut(key)?;
@@ -246,6 +250,7 @@ impl Catalog {
         key: &QueueKey,
         attributes: &QueueAttributes,
         channels: &Channels,
+        rules: RulesVersion,
     ) -> Result<(), CommandError> {
         if let Some(fifo) = attributes.fifo
             && fifo.throughput_limit == FifoThroughputLimit::PerMessageGroupId
@@ -255,17 +260,24 @@ impl Catalog {
         }
         let policy = attributes.redrive_policy.as_ref();
         match policy.map(|policy| &policy.dead_letter_queue) {
-            Some(target) if channels.other_group_of(target).is_none() => self.check_dead_letter_queue(key, target),
+            Some(target) if channels.other_group_of(target).is_none() => {
+                self.check_dead_letter_queue(key, target, rules)
+            }
             Some(_) | None => Ok(()),
         }
     }
 
     /// Checks that `target`, a queue of this Raft group, may be the dead-letter queue of `key`.
-    pub(crate) fn check_dead_letter_queue(&self, key: &QueueKey, target: &QueueKey) -> Result<(), CommandError> {
+    pub(crate) fn check_dead_letter_queue(
+        &self,
+        key: &QueueKey,
+        target: &QueueKey,
+        rules: RulesVersion,
+    ) -> Result<(), CommandError> {
         let Some(dead_letter_queue) = self.queues.get(target) else {
             return Err(CommandError::DeadLetterQueueDoesNotExist);
         };
-        if target.is_fifo() != key.is_fifo() {
+        if target.is_fifo() != key.is_fifo() && !rules.mixes_dead_letter_types() {
             return Err(CommandError::DeadLetterQueueOfOtherType);
         }
         match &dead_letter_queue.attributes.redrive_allow_policy {

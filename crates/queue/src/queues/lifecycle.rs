@@ -29,7 +29,7 @@ impl State {
         if self.has_pending_copies(key) && self.catalog.find(key).is_err() && !is_injected(Bug::NameReusedEarly) {
             return Err(CommandError::QueueDeletedRecently);
         }
-        self.catalog.create(now, key, attributes, tags, cooldown, &self.channels)?;
+        self.catalog.create(now, key, (attributes, tags), cooldown, &self.channels, self.cluster.rules)?;
         self.channels.note_redrive_policy(attributes);
         if self.partitions.find(key).is_err() {
             self.note_policy_change(key);
@@ -54,7 +54,7 @@ impl State {
         let clock = self.clock;
         let rules = self.cluster.rules;
         self.maintained_partition(key, context)?;
-        self.catalog.set_attributes(clock.now(), key, changes, &self.channels)?;
+        self.catalog.set_attributes(clock.now(), key, changes, &self.channels, rules)?;
         self.channels.note_redrive_policy(changes);
         if changes.policy.is_some() {
             self.note_policy_change(key);

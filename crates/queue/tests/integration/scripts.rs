@@ -235,7 +235,7 @@ impl Script {
             "create" => Command::CreateQueue {
                 queue,
                 attributes: Box::new(changes(step)),
-                tags: BTreeMap::new(),
+                tags: text(step, "key").zip(text(step, "value")).into_iter().collect(),
                 cooldown: cooldown(step),
             },
             "set" => Command::SetQueueAttributes { queue, changes: Box::new(changes(step)) },

@@ -7,7 +7,7 @@ use zonemq_queue::queues::attributes::{RedriveAllowPolicy, RedrivePolicy};
 
 use crate::arn::{arn_of, queue_of_arn};
 use crate::caller::Caller;
-use crate::error::Error;
+use crate::error::{DEAD_LETTER_QUEUE_OF_OTHER_TYPE, Error};
 use crate::json_size;
 use crate::limits;
 
@@ -70,6 +70,9 @@ pub(super) fn read_policy(text: &str, source: &QueueKey, caller: &Caller<'_>) ->
                 limits::MAX_RECEIVE_COUNT
             ))
         })?;
+    if dead_letter_queue.is_fifo() != source.is_fifo() {
+        return Err(invalid(DEAD_LETTER_QUEUE_OF_OTHER_TYPE));
+    }
     Ok(RedrivePolicy { dead_letter_queue, max_receive_count })
 }
 

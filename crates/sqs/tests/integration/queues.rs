@@ -264,7 +264,9 @@ fn tags_can_be_added_changed_removed_and_listed() {
             (&*"k".repeat(129), "v", key_length),
             ("k", &*"v".repeat(257), value_length),
             ("aws:k", "v", reserved),
+            ("AWS:team", "v", reserved),
             ("k", "aws:v", reserved),
+            ("k", "Aws:v", reserved),
             ("k#", "v", characters),
             ("k", "50%", characters),
         ] {
@@ -276,6 +278,18 @@ fn tags_can_be_added_changed_removed_and_listed() {
             let untag = json!({"QueueUrl": queue, "TagKeys": [key]});
             server.refuses_value("UntagQueue", &untag, answer);
         }
+        // Earlier releases have stored such keys.
+        server.ok("UntagQueue", &json!({"QueueUrl": queue, "TagKeys": ["AWS:team"]}));
+    });
+}
+
+#[test]
+fn existing_queue_is_not_created_again_with_other_tags() {
+    over_both(|server| {
+        server.ok("CreateQueue", &json!({"QueueName": "q", "tags": {"team": "shop"}}));
+        let message = "A queue already exists with the same name and a different value for tags";
+        let other = json!({"QueueName": "q", "tags": {"team": "bank"}});
+        server.refuses("CreateQueue", &other, (400, "QueueAlreadyExists", message));
     });
 }
 

@@ -57,11 +57,11 @@ pub(super) fn read(file: &Path, text: &str, context: IncludeContext<'_>) -> Resu
             warnings.push(definition.note(&format!("it is not created, because {why}")));
             continue;
         }
-        definition.connect_dead_letters(Some(&name), &full_names)?;
+        definition.connect_dead_letters(Some(&name), &full_names, &mut warnings)?;
         queues.insert(name.clone(), definition.into_queue(&name, &mut warnings));
     }
     if let Some(template) = &mut template {
-        template.connect_dead_letters(None, &full_names)?;
+        template.connect_dead_letters(None, &full_names, &mut warnings)?;
     }
     elasticmq.auto_create = template.map(|template| template.into_template(&mut warnings));
     warnings.sort();

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use zonemq_sqs::shared::has_reserved_prefix;
+
 use super::is_queue_name;
 use crate::setup::queue_file::contents::{DeadLetters, Queue, is_fifo};
 use crate::setup::queue_file::hocon::{Content, Location, Note, Object, Value};
@@ -249,7 +251,7 @@ impl Definition {
         let fits = |text: &str, max_chars: usize| {
             let is_allowed = |it: char| it.is_alphanumeric() || it.is_whitespace() || "_.:/=+-@".contains(it);
             let is_short = text.chars().count() <= max_chars;
-            is_short && !text.starts_with("aws:") && text.chars().all(is_allowed)
+            is_short && !has_reserved_prefix(text) && text.chars().all(is_allowed)
         };
         for (key, value) in tags.object("tags")? {
             if let Content::Object(_) = value.content {
@@ -296,26 +298,30 @@ impl Definition {
         if self.fifo.is_some() && !is_fifo(written) { format!("{written}.fifo") } else { written.to_owned() }
     }
 
-    /// Gives the dead-letter queue its full name, or removes it if SQS would refuse it. A template has no `own_name`.
+    /// Gives the dead-letter queue its full name. A template has no `own_name`.
     pub(super) fn connect_dead_letters(
         &mut self,
         own_name: Option<&str>,
         full_names: &BTreeMap<String, String>,
+        warnings: &mut Vec<Note>,
     ) -> Result<(), Note> {
         let (Some(dead_letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters) else {
             return Ok(());
         };
         let target = full_names.get(&dead_letters.queue).unwrap_or(&dead_letters.queue);
-        let why = if !is_queue_name(target) {
-            "SQS allows no such name"
-        } else if own_name.is_some_and(|name| is_fifo(name) != is_fifo(target)) {
-            "only one of the two is a FIFO queue: set fifo = true in both"
-        } else {
-            self.queue.dead_letters = Some(DeadLetters { queue: target.clone(), after: dead_letters.after });
-            return Ok(());
-        };
-        let what = format!("the dead-letter queue \"{target}\" cannot be used, because {why}");
-        Err(self.note_at(location, &what))
+        if !is_queue_name(target) {
+            let what = format!("the dead-letter queue \"{target}\" cannot be used, because SQS allows no such name");
+            return Err(self.note_at(location, &what));
+        }
+        if own_name.is_some_and(|name| is_fifo(name) != is_fifo(target)) {
+            let what = format!(
+                "AWS would refuse the dead-letter queue \"{target}\", because only one of the two is a FIFO queue. It \
+                 works here as in ElasticMQ"
+            );
+            warnings.push(self.note_at(location, &what));
+        }
+        self.queue.dead_letters = Some(DeadLetters { queue: target.clone(), after: dead_letters.after });
+        Ok(())
     }
 
     pub(super) fn into_queue(self, name: &str, warnings: &mut Vec<Note>) -> Queue {

@@ -64,6 +64,13 @@ fn elasticmq_settings_that_sqs_rejects_are_adjusted_with_a_warning() {
         ("delay = 30", "a DelaySeconds=0", "in milliseconds"),
         ("contentBasedDeduplication = true", "a", "only FIFO queues"),
         ("tags { a = \"x,y\", b = z }", "a b=z", "the tag a is left out"),
+        ("tags { \"AWS:a\" = x }", "a", "the tag AWS:a is left out"),
+        (
+            "fifo = true, deadLettersQueue { name = b, maxReceiveCount = 1 }",
+            "a.fifo FifoQueue=true b*1",
+            "AWS would refuse",
+        ),
+        ("deadLettersQueue { name = b.fifo, maxReceiveCount = 1 }", "a b.fifo*1", "AWS would refuse"),
         ("visibilityTimeout = 5s", "a", "the setting is defaultVisibilityTimeout"),
         ("b {}", "a", "b is ignored"),
         ("maximum-message-size = big", "a", "is ignored: maximum-message-size must be"),
@@ -86,7 +93,6 @@ fn settings_that_would_send_messages_elsewhere_are_refused_with_their_line() {
     for (settings, why) in [
         ("copyTo = audit", "copyTo = \"audit\" cannot be obeyed"),
         ("move-to = b", "move-to = \"b\" cannot be obeyed"),
-        ("fifo = true, deadLettersQueue { name = b, maxReceiveCount = 1 }", "only one of the two is a FIFO queue"),
         ("deadLettersQueue { name = \"\", maxReceiveCount = 1 }", "no such name"),
     ] {
         let error = parsed(&format!("\nqueues.a {{ {settings} }}")).expect_err(settings);
