@@ -22,7 +22,7 @@ const DEFAULT_SEED: u64 = 1;
 pub(crate) type Calls = BTreeMap<String, Vec<(u64, u64)>>;
 
 /// Reads a file or a pipe in any encoding that editors write.
-pub(crate) fn read(file: &str) -> std::io::Result<String> {
+pub(crate) fn read(file: impl AsRef<Path>) -> std::io::Result<String> {
     const MAX_BYTES: u64 = 256 << 20;
     let mut limited = std::fs::File::open(file)?.take(MAX_BYTES + 1);
     let mut bytes = Vec::new();
@@ -35,7 +35,7 @@ pub(crate) fn read(file: &str) -> std::io::Result<String> {
 
 /// A bundled scenario, or the content of a file.
 pub(crate) fn scenario(name: &str) -> anyhow::Result<Scenario> {
-    let scenario = zonemq_scenario::load(name, read)?;
+    let scenario = zonemq_scenario::load(name, |file| read(file))?;
     scenario.check_targets(&scenario.cluster.places())?;
     scenario.check_times()?;
     zonemq_workload::check_expectations(&scenario)?;

@@ -81,7 +81,7 @@ pub(crate) fn count(args: &InstructionsArgs) -> anyhow::Result<ExitCode> {
     let Some(path) = &args.recorded else {
         return Ok(ExitCode::SUCCESS);
     };
-    let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
+    let text = crate::case::read(path).with_context(|| path.display().to_string())?;
     let recorded: Recorded = toml::from_str(&text).with_context(|| path.display().to_string())?;
     let before = recorded.instructions_per_message;
     if total * 100 <= before * (100 + TOLERANCE_PERCENT) {

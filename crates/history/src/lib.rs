@@ -9,6 +9,7 @@
 pub mod event;
 mod history;
 mod invariants;
+mod line;
 mod messages;
 mod read;
 mod unknown_fields;

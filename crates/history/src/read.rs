@@ -2,6 +2,7 @@
 
 use crate::event::Event;
 use crate::history::{EventOrderError, History};
+use crate::line::parse;
 
 /// Maximum length of a line.
 const MAX_LINE_BYTES: usize = 32 << 20;
@@ -21,7 +22,7 @@ pub enum ReadError {
     NotAnEvent {
         /// Line number, starting with 1.
         line: usize,
-        why: serde_json::Error,
+        why: String,
     },
     /// An event cannot happen after the previous ones.
     #[error("line {line}: {why}")]
@@ -54,7 +55,7 @@ pub fn read(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<History,
         if text.trim().is_empty() {
             continue;
         }
-        let event: Event = serde_json::from_str(text).map_err(|why| ReadError::NotAnEvent { line, why })?;
+        let event = parse(text).map_err(|why| ReadError::NotAnEvent { line, why })?;
         history.push(event).map_err(|why| ReadError::OutOfOrder { line, why })?;
     }
     Ok(history)

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::event::Event;
+use crate::line::parse;
 
 /// The fields that are omitted when they have their default value. Each is paired with a field that the same object
 /// always has, by which that object is recognized.
@@ -24,7 +24,7 @@ pub struct UnknownField {
 /// The fields of a line that the judge ignores. Empty if the line is not an event.
 pub fn unknown_fields(line: &str) -> Vec<UnknownField> {
     let mut unknown = Vec::new();
-    if let Ok(event) = serde_json::from_str::<Event>(line)
+    if let Ok(event) = parse(line)
         && serde_json::to_string(&event).is_ok_and(|it| it != line)
         && let (Ok(given), Ok(reserialized)) = (serde_json::from_str(line), serde_json::to_value(event))
     {

@@ -24,7 +24,7 @@ mod workload;
 
 pub use application::{Application, DrawnQueue, Feature};
 pub use bundled::{BUNDLED, FOR_USERS};
-pub use encoding::{check_toml_size, decode_text};
+pub use encoding::{check_toml_size, decode_text, with_line_feeds};
 pub use jobs::{Arrivals, Job, Jobs, MAX_JOBS, Source, WaitFor, WorkQueue, Workers};
 pub use kind::Kind;
 pub use links::{InvalidLinks, Links};

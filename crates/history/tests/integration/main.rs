@@ -4,6 +4,7 @@ mod builder;
 mod duplicates;
 mod fifo;
 mod late_requests;
+mod lines;
 mod progress;
 mod speed;
 mod standard;

@@ -4,6 +4,9 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 use std::path::Path;
 
+pub(crate) use zonemq_scenario::decode_text as decode;
+use zonemq_scenario::with_line_feeds;
+
 /// The largest file, which is more than anyone writes by hand.
 pub(crate) const MAX_BYTES: u64 = 16 << 20;
 const MAX_LINE_BYTES: u64 = 32 << 20;
@@ -35,19 +38,9 @@ pub(crate) fn bytes(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
-    zonemq_scenario::decode_text(bytes).map(with_line_feeds)
-}
-
 /// Replaces bytes that are not text.
 pub(crate) fn decode_lossy(bytes: &[u8]) -> String {
     with_line_feeds(encoding_rs::UTF_8.decode(bytes).0.into_owned())
-}
-
-/// Converts line ends that are CR alone. Otherwise a parser would take the whole file for the comment in its first
-/// line.
-fn with_line_feeds(text: String) -> String {
-    if text.trim_end().contains('\n') { text } else { text.replace("\r\n", "\n").replace('\r', "\n") }
 }
 
 /// Passes the lines of a long file to `consume`, without holding all of them.
@@ -81,7 +74,7 @@ pub(crate) fn with_lines<T>(
 fn next_line(text: &mut dyn BufRead, number: usize) -> io::Result<Option<String>> {
     let mut line = Vec::new();
     let mut rest = text.take(MAX_LINE_BYTES + 1);
-    if rest.read_until(b'\n', &mut line)? == 0 {
+    if !read_line(&mut rest, &mut line)? {
         return Ok(None);
     }
     if rest.limit() == 0 {
@@ -95,6 +88,24 @@ fn next_line(text: &mut dyn BufRead, number: usize) -> io::Result<Option<String>
     match std::str::from_utf8(line.trim_ascii_end()) {
         Ok(line) => Ok(Some(line.to_owned())),
         Err(_) => Err(invalid(format!("line {number} is not UTF-8: save it as UTF-8"))),
+    }
+}
+
+/// Reads a line that ends in LF, CR LF or CR, without that end. Returns `false` at the end of the text.
+fn read_line(text: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
+    loop {
+        let buffered = text.fill_buf()?;
+        let end = buffered.iter().copied().enumerate().find(|(_, byte)| matches!(byte, b'\n' | b'\r'));
+        let length = end.map_or(buffered.len(), |(at, _)| at);
+        line.extend_from_slice(&buffered[..length]);
+        text.consume(length + usize::from(end.is_some()));
+        match end {
+            Some((_, b'\r')) if text.fill_buf()?.starts_with(b"\n") => text.consume(1),
+            Some(_) => {}
+            None if length == 0 => return Ok(!line.is_empty()),
+            None => continue,
+        }
+        return Ok(true);
     }
 }
 
@@ -154,6 +165,17 @@ mod tests {
             let file = file_with(bytes);
             let lines = with_lines(file.path(), MAX_BYTES, |lines| lines.collect::<Vec<_>>());
             assert_eq!(lines.expect("a text"), ["ä", "", "b"]);
+        }
+    }
+
+    #[test]
+    fn long_file_yields_the_same_lines_with_every_line_end() {
+        // With CR LF, the first line ends across two buffers.
+        let expected = ["a".repeat(8191), String::new(), "b".repeat(20_000), "c".to_owned()];
+        for end in ["\n", "\r\n", "\r"] {
+            let file = file_with((expected.join(end) + end).as_bytes());
+            let lines = with_lines(file.path(), MAX_BYTES, |lines| lines.collect::<Vec<_>>());
+            assert!(lines.expect("a text") == expected, "{end:?}");
         }
     }
 
