@@ -1,6 +1,7 @@
 //! `zonemq play --exercise` with many answers: grades a class, and prints a table for a spreadsheet.
 
 mod export;
+mod html;
 #[cfg(test)]
 mod tests;
 
@@ -42,7 +43,7 @@ pub(super) async fn run(
         let (headings, listed) = export::answers(&text);
         for (line, text) in headings {
             let text = text.escape_debug();
-            print_error!("note: line {line} has no link, and counts as a title or the header: {text}");
+            print_error!("note: line {line} has no link, and counts as a title, the header or totals: {text}");
         }
         answers.extend(listed);
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use zonemq_lessons::script_in_link;
 
-use super::Answer;
+use super::{Answer, html};
 use crate::files::text_file;
 use crate::terminal::output::print_error;
 
@@ -18,6 +18,9 @@ const DELIMITERS: [u8; 3] = *b",;\t";
 const SEPARATORS: &str = ",;\"<>";
 const BEFORE_LINK: &str = "([{'`*|“„‘«";
 const AFTER_LINK: &str = ")]}'`*|”“’».!?:";
+/// The words with which spreadsheets and Moodle label a row of totals.
+const WORDS_OF_TOTALS: [&str; 9] =
+    ["total", "totals", "subtotal", "grand", "sum", "count", "overall", "average", "mean"];
 
 /// Reads the file. Excel's plain "CSV" is in the code page of its Windows.
 pub(super) fn read(path: &Path) -> io::Result<String> {
@@ -35,7 +38,7 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
     })
 }
 
-/// The titles and the header with their line numbers, and an answer for each other row that is not empty.
+/// The titles, the header and the totals with their line numbers, and an answer for each other row that is not empty.
 pub(super) fn answers(text: &str) -> (Vec<(usize, String)>, Vec<Answer>) {
     let first_line = text.lines().next().unwrap_or_default();
     // Excel declares the delimiter in a first line such as `sep=;`.
@@ -57,8 +60,12 @@ pub(super) fn answers(text: &str) -> (Vec<(usize, String)>, Vec<Answer>) {
         }
     }
     let (headings, students) = rows.split_at(headings(&rows));
-    let headings = headings.iter().map(|row| (row.line, row.answer().name));
-    (headings.collect(), students.iter().map(Row::answer).collect())
+    // The column of the names, if the students are known only by their numbers.
+    let numbered = students.iter().find(|row| row.link_column().is_some()).filter(|row| row.words().next().is_none());
+    let numbers = numbered.and_then(|row| row.cells.iter().position(|cell| !cell.text.is_empty()));
+    let (totals, students): (Vec<_>, Vec<_>) = students.iter().partition(|row| row.is_totals(numbers));
+    let skipped = headings.iter().chain(totals).map(|row| (row.line, row.answer().name));
+    (skipped.collect(), students.into_iter().map(Row::answer).collect())
 }
 
 struct Row<'t> {
@@ -72,6 +79,8 @@ struct Cell {
     /// The cell's text without its links, in one line.
     text: String,
     links: Vec<String>,
+    /// The words that HTML shows in the place of the links. They are the name only if the row has no other text.
+    label: String,
 }
 
 fn best_rows(text: &str, first_line: usize) -> Vec<Row<'_>> {
@@ -158,6 +167,19 @@ impl Row<'_> {
         self.link_column().is_some() || self.cells.iter().any(is_address)
     }
 
+    /// Whether the row has no link and no name: only numbers, or a word such as "Total". A number in the column
+    /// `numbers` is a name.
+    fn is_totals(&self, numbers: Option<usize>) -> bool {
+        let number = numbers.and_then(|column| self.cells.get(column));
+        self.link_column().is_none()
+            && !number.is_some_and(|cell| cell.text.starts_with(|it: char| it.is_ascii_digit()))
+            && self.words().all(|word| WORDS_OF_TOTALS.contains(&word.to_lowercase().as_str()))
+    }
+
+    fn words(&self) -> impl Iterator<Item = &str> {
+        self.cells.iter().flat_map(|cell| cell.text.split(|it: char| !it.is_alphabetic())).filter(|it| !it.is_empty())
+    }
+
     fn answer(&self) -> Answer {
         let texts = self.cells.iter().map(|cell| cell.text.as_str());
         let texts: Vec<_> = texts.filter(|it| !it.is_empty()).collect();
@@ -165,7 +187,10 @@ impl Row<'_> {
         let mut scripts: Vec<_> = links.collect();
         scripts.dedup();
         let name = match texts[..] {
-            [] => format!("line {}", self.line),
+            [] => {
+                let labelled = self.cells.iter().find(|cell| !cell.label.is_empty());
+                labelled.map_or_else(|| format!("line {}", self.line), |cell| cell.label.clone())
+            }
             _ => texts.join(", "),
         };
         Answer { name, scripts }
@@ -174,8 +199,7 @@ impl Row<'_> {
 
 impl Cell {
     fn of(cell: &str) -> Cell {
-        // Moodle exports answers as HTML.
-        let cell = cell.replace("&amp;", "&");
+        let (cell, label) = html::text_and_labels(cell);
         let mut rest = cell.as_str();
         let mut texts = Vec::new();
         let mut links = Vec::new();
@@ -187,7 +211,8 @@ impl Cell {
         texts.push(rest);
         let parts = texts.iter().flat_map(|it| it.split(['\r', '\n']));
         let parts: Vec<_> = parts.map(str::trim).filter(|it| !it.is_empty()).collect();
-        Cell { text: parts.join(" "), links }
+        let label = label.split_whitespace().filter(|it| !it.contains("://"));
+        Cell { text: parts.join(" "), links, label: label.collect::<Vec<_>>().join(" ") }
     }
 }
 

@@ -80,6 +80,32 @@ fn punctuation_around_a_link_belongs_neither_to_it_nor_to_the_name() {
 }
 
 #[test]
+fn markup_is_no_part_of_a_name() {
+    for cell in [
+        r#"<a href="@A">@A</a>"#,
+        r#"<p dir="ltr" style="text-align: left;"><a href='@A' target="_blank">my <b>answer</b></a>&nbsp;<br /></p>"#,
+        "<P>@A</P>",
+    ] {
+        let cell = cell.replace("@A", &A.replace('&', "&amp;"));
+        let quoted = format!("\"{}\"", cell.replace('"', "\"\""));
+        for row in [format!("Ann,{quoted}"), format!("Ann;{quoted}"), format!("Ann\t{cell}")] {
+            assert_eq!(listed(&row), ["Ann: @A"], "{row}");
+        }
+    }
+    assert_eq!(listed("<li><a href=@A>Ann O&#039;Neil</a></li>"), ["Ann O'Neil: @A"]);
+    assert_eq!(listed("Ann <ann@example.org>,@A"), ["Ann <ann@example.org>: @A"]);
+}
+
+#[test]
+fn row_without_a_link_and_without_a_name_is_no_student() {
+    for totals in ["Total,7,", ",7,", "Overall average,3.5,-", "<p></p>,,"] {
+        let text = format!("Name,Points,Link\nAnn,3,@A\nBob,4,\n{totals}\n");
+        assert_eq!(listed(&text), ["Ann, 3: @A", "Bob, 4: "], "{totals}");
+    }
+    assert_eq!(listed("Number,Points,Link\n1001,3,@A\n1002,4,\n,7,\n"), ["1001, 3: @A", "1002, 4: "]);
+}
+
+#[test]
 fn typed_list_may_have_another_delimiter_in_each_line() {
     let text = "group 1,@A\r\n\"9:00\";\"2, \"\"very\"\" late\";\"@A\";\n,,\n@A\ngroup 4\t/etc/passwd\n";
     let expected = ["group 1: @A", "9:00, 2, \"very\" late: @A", "line 4: @A", "group 4\t/etc/passwd: "];
