@@ -1,5 +1,6 @@
 //! The data folder of one node: its files, and the lock that the node holds while it runs.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
@@ -11,8 +12,24 @@ use crate::failure::Failure;
 use crate::files::lock::{self, Held};
 use crate::files::{durable_file, text_file};
 
-/// A new volume has this folder, and still counts as empty.
-pub(crate) const LOST_AND_FOUND: &str = "lost+found";
+/// Whether a folder with this entry still counts as empty. File systems, version control and file managers put these
+/// into folders that the user has left empty.
+pub(crate) fn is_placeholder(name: &OsStr) -> bool {
+    const NAMES: [&str; 10] = [
+        "lost+found",
+        ".snapshot",
+        ".gitkeep",
+        ".gitignore",
+        ".keep",
+        ".empty",
+        ".placeholder",
+        ".DS_Store",
+        "Thumbs.db",
+        "desktop.ini",
+    ];
+    // On other file systems than its own, macOS stores the attributes of a file in a second one with this prefix.
+    name.to_str().is_some_and(|name| NAMES.contains(&name.trim_prefix("._")))
+}
 
 /// The lock that a running node holds.
 pub(crate) fn node_lock(node_folder: &Path) -> PathBuf {

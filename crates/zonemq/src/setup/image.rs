@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
+use crate::files::node_folder::is_placeholder;
 use crate::setup::SetupArgs;
 use crate::terminal::output::print_error;
 
@@ -38,7 +39,7 @@ pub(crate) fn mounted_files() -> SetupArgs {
 }
 
 pub(super) fn has_files(folder: &Path) -> bool {
-    folder.read_dir().is_ok_and(|mut it| it.next().is_some())
+    folder.read_dir().is_ok_and(|mut it| it.any(|entry| entry.is_ok_and(|it| !is_placeholder(&it.file_name()))))
 }
 
 /// Whether this process runs in the image `zonemq`.

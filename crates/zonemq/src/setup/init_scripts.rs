@@ -14,7 +14,7 @@ use nix::unistd::Pid;
 use tokio::process::Command;
 
 use crate::failure::Failure;
-use crate::files::node_folder::LOST_AND_FOUND;
+use crate::files::node_folder::is_placeholder;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::sdk_environment::{SdkEnvironment, in_path, write_wrapper};
 use crate::setup::image;
@@ -57,7 +57,7 @@ fn list(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> io::Result<()>
         )));
     }
     // Kubernetes mounts each file a second time, in a hidden folder.
-    let is_hidden = |name: &std::ffi::OsStr| name.as_encoded_bytes().starts_with(b".") || name == LOST_AND_FOUND;
+    let is_hidden = |name: &std::ffi::OsStr| name.as_encoded_bytes().starts_with(b".") || is_placeholder(name);
     paths.retain(|path| !path.file_name().is_some_and(is_hidden));
     paths.sort();
     let (mut folders, plain_files): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());

@@ -1,7 +1,6 @@
 //! The data folder of a local cluster: `cluster.json`, a folder for each node, and the locks of running processes.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -15,8 +14,7 @@ use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::key_file;
 use crate::files::lock::{self, Held};
-use crate::files::node_folder::LOST_AND_FOUND;
-use crate::files::node_folder::{self, holder};
+use crate::files::node_folder::{self, holder, is_placeholder};
 use crate::options::EndpointArgs;
 
 /// The data folder of a local cluster.
@@ -57,10 +55,9 @@ impl DataFolder {
         let shown = self.path.display();
         if self.path.exists() && !self.cluster_file().exists() {
             let mut entries = fs::read_dir(&self.path).with_context(|| format!("{shown} cannot be read"))?;
-            let paths = [self.up_lock(), self.path.join(".gitignore"), self.path.join(LOST_AND_FOUND)];
-            let is_own_file =
-                |entry: &io::Result<fs::DirEntry>| entry.as_ref().is_ok_and(|entry| paths.contains(&entry.path()));
-            if entries.any(|entry| !is_own_file(&entry)) {
+            let is_harmless =
+                |entry: fs::DirEntry| entry.path() == self.up_lock() || is_placeholder(&entry.file_name());
+            if !entries.all(|entry| entry.is_ok_and(is_harmless)) {
                 return Err(Failure::Usage(format!(
                     "{shown} is not empty, and is not the data folder of a cluster: choose another folder with \
                      --data"

@@ -15,7 +15,7 @@ use zonemq_world::real::{FileSystem, RealWorld, or_fsync};
 use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::identity::{Identity, identity_file};
-use crate::files::node_folder::LOST_AND_FOUND;
+use crate::files::node_folder::is_placeholder;
 use crate::files::node_folder::{last_key, lock_stopped, node_lock, node_pid, still_runs, store_folder};
 use crate::operate::check_store;
 use crate::terminal::output::print_line;
@@ -134,7 +134,7 @@ fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
 /// The files in a folder, except those that a copy does not need.
 fn names_in(folder: &Path) -> anyhow::Result<Vec<OsString>> {
     let lock = node_lock(Path::new(""));
-    let is_needed = |name: &OsStr| name != LOST_AND_FOUND && name != lock;
+    let is_needed = |name: &OsStr| !is_placeholder(name) && name != lock;
     let read = || {
         let entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name()));
         entries.collect::<io::Result<Vec<OsString>>>()
