@@ -52,6 +52,7 @@ fn main() -> ExitCode {
     server::allocator::fit_into_data_limit();
     let code = run();
     terminal::output::release_errors();
+    terminal::server_output::flush();
     code
 }
 
@@ -66,9 +67,20 @@ fn run() -> ExitCode {
         Command::Container(args) => server::threads::runtime(args.threads),
         _ => server::threads::runtime_of_command(),
     };
-    match runtime.context("cannot start threads") {
+    let started = if is_server(&command) { terminal::server_output::start() } else { Ok(()) };
+    match started.and(runtime).context("cannot start threads") {
         Ok(runtime) => runtime.block_on(run_command(command)).unwrap_or_else(|failure| fail(&failure)),
         Err(error) => fail(&error.into()),
+    }
+}
+
+/// Whether the command serves until it is stopped, so that it must not wait for the reader of its output.
+fn is_server(command: &Command) -> bool {
+    use Command::{Container, Functions, Node, Router, Test, Trigger, Up};
+    match command {
+        Node(_) | Router(_) | Container(_) | Test(_) | Trigger(_) | Functions(_) => true,
+        Up(args) => !args.detach,
+        _ => false,
     }
 }
 

@@ -2,14 +2,18 @@
 
 use std::io;
 
+use serde_json::json;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_node::HINT_TARGET;
 
 use super::args::LogFormat;
 use crate::options::Switch;
+use crate::terminal::server_output::{self, LogWriter, dropped_lines};
 
 pub(super) fn start(format: LogFormat, hints: Option<Switch>, is_quiet: bool) {
     // `--hints` overrides the log level, because the variable that sets the level may be meant for the application
@@ -18,12 +22,25 @@ pub(super) fn start(format: LogFormat, hints: Option<Switch>, is_quiet: bool) {
         Switch::On => (HINT_TARGET, LevelFilter::WARN),
         Switch::Off => (HINT_TARGET, LevelFilter::OFF),
     });
-    let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
+    let lines = tracing_subscriber::fmt::layer().with_writer(|| LogWriter);
     let lines = match format {
         LogFormat::Text => lines.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed(),
-        LogFormat::Json => lines.json().boxed(),
+        LogFormat::Json => {
+            server_output::set_notice(dropped_lines_as_json);
+            lines.json().boxed()
+        }
     };
     tracing_subscriber::registry().with(lines).with(log_levels(is_quiet).with_targets(hints)).init();
+}
+
+/// The message about dropped lines, with the fields of the other lines. It cannot be an event, which would queue up
+/// behind them.
+fn dropped_lines_as_json(count: u64) -> String {
+    let mut timestamp = String::new();
+    // Writing to a string cannot fail.
+    let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
+    let fields = json!({"message": dropped_lines(count), "dropped": count});
+    format!("{}\n", json!({"timestamp": timestamp, "level": "WARN", "fields": fields, "target": module_path!()}))
 }
 
 /// Log levels from the first of two variables that is set and valid.

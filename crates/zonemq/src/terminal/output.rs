@@ -1,7 +1,8 @@
 //! Writes to standard output and standard error. All output of commands goes through this file.
 //!
 //! A reader such as `head` may close the pipe early. The command then still finishes its work and returns its usual
-//! exit code. Otherwise, a fault could be half injected, or a verdict lost.
+//! exit code. Otherwise, a fault could be half injected, or a verdict lost. A command waits for a slow reader, and a
+//! server does not (`server_output.rs`).
 //!
 //! Messages quote files, message bodies and responses of nodes. So everything is [`escaped`] here, and coloured only
 //! afterwards.
@@ -14,6 +15,7 @@ use anyhow::Context;
 use rustix::fs::{FileType, Mode, fchmod, fstat};
 use rustix::io::Errno;
 
+use super::server_output::{write_error, write_output};
 use super::style::{escaped, styled};
 
 /// The text for standard error, while it is [held back](hold_errors).
@@ -57,12 +59,12 @@ pub(crate) fn line(words: Arguments<'_>) {
 
 /// Writes text without a newline.
 pub(crate) fn text(words: &str) {
-    check_written(io::stdout().lock().write_all(escaped(words).as_bytes()));
+    check_written(write_output(escaped(words).as_bytes()));
 }
 
 /// Like [`text`], with colours if the output supports them.
 pub(crate) fn styled_text(words: &str) {
-    check_written(io::stdout().lock().write_all(styled(words).as_bytes()));
+    check_written(write_output(styled(words).as_bytes()));
 }
 
 /// Writes a question that is answered on the same line. Fails if the output is closed, because there would be no
@@ -73,11 +75,11 @@ pub(crate) fn prompt(question: &str) -> io::Result<()> {
     out.flush()
 }
 
-/// Writes to standard error. If that fails, there is no other way to report it.
+/// Writes to standard error.
 pub(crate) fn error_text(message: &str) {
     match &mut *held_errors() {
         Some(held) => held.push_str(message),
-        None => drop(io::stderr().lock().write_all(escaped(message).as_bytes())),
+        None => write_error(escaped(message).as_bytes()),
     }
 }
 
