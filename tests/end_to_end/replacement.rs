@@ -45,19 +45,19 @@ async fn replacing_every_node_under_load_causes_no_loss_and_no_client_errors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_and_unsafe_membership_changes_are_rejected() {
     let cluster = TestCluster::start();
-    new_node_cannot_use_the_address_of_a_running_node(&cluster);
+    let taken = cluster.api(2).to_string();
+    assert_join_is_refused(&cluster, ["--listen", &taken], &format!("n2 runs at {taken}"));
+    assert_join_is_refused(&cluster, ["--advertise", "0.0.0.0:1/0.0.0.0:2"], "nobody can call 0.0.0.0:1");
     unsafe_membership_change_is_rejected_with_advice(&cluster).await;
 }
 
-fn new_node_cannot_use_the_address_of_a_running_node(cluster: &TestCluster) {
+fn assert_join_is_refused(cluster: &TestCluster, address: [&str; 2], why: &str) {
     let key = cluster.data().join("cluster.key").display().to_string();
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path().display().to_string();
-    let [asked, taken] = [1, 2].map(|node| cluster.api(node).to_string());
-    let join = ["node", "--join", &asked, "--zone", "b", "--data", &folder];
-    let place = ["--listen", &taken, "--cluster-key", &key];
-    let refused = binary::run(&[&join[..], &place].concat());
-    assert_usage_error(&refused, &format!("n2 runs at {taken}"));
+    let asked = cluster.api(1).to_string();
+    let join = ["node", "--join", &asked, "--zone", "b", "--data", &folder, "--cluster-key", &key];
+    assert_usage_error(&binary::run(&[&join[..], &address].concat()), why);
 }
 
 async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster) {
@@ -72,6 +72,10 @@ async fn unsafe_membership_change_is_rejected_with_advice(cluster: &TestCluster)
         assert_usage_error(&refused, part);
     }
     cluster.fault("kill", "n2");
+    cluster.leader().await;
+    for advice in ["add --id 2", "`zonemq member replace n2`"] {
+        assert_join_is_refused(cluster, ["--listen", &cluster.api(2).to_string()], advice);
+    }
     let printed = cluster.stdout(&["status"]);
     assert!(printed.contains("`zonemq fault heal"), "{printed}");
     assert!(!printed.contains("member replace"), "{printed}");

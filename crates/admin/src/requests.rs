@@ -42,6 +42,17 @@ pub struct NewNode {
 }
 
 impl NewNode {
+    /// Fails for an address that is only good for listening, such as `0.0.0.0:9324`.
+    pub fn check_callable(address: &str) -> Result<(), String> {
+        let ip = address.parse::<std::net::SocketAddr>().map(|it| it.ip().to_canonical());
+        if address.ends_with(":0") || ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_multicast()) {
+            return Err(format!(
+                "nobody can call {address}: name the address and the port at which others reach this node"
+            ));
+        }
+        Ok(())
+    }
+
     /// Formats the unique number of a disk as 32 hexadecimal digits.
     pub fn disk_name(number: u128) -> String {
         format!("{number:032x}")

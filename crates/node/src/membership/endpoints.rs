@@ -18,6 +18,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
 use zonemq_world::Address;
 
+use super::addresses::{callable, check_reachable};
 use super::context::MembershipContext;
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::OperatorRequest;
@@ -189,15 +190,10 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     if zone.is_empty() || zone.len() > MAX_ZONE_LENGTH || !zone.bytes().all(is_plain) {
         return Err(Refusal::bad_request("a zone's name has 1 to 32 letters, digits, hyphens or underscores"));
     }
-    let is_invalid = |address: &&String| address.parse::<Address>().is_err();
-    if let Some(invalid) = [&addresses.api, &addresses.peer].into_iter().find(is_invalid) {
-        let why = format!("{invalid:?} is not an address with a port");
-        return Err(Refusal::bad_request(why));
-    }
-    if let Some((id, address)) = address_conflict(node, disk, &addresses).await {
-        let why = format!("n{id} runs at {address}: give this node addresses of its own");
-        return Err(Refusal::conflict(why).with_code(RefusalCode::AddressInUse, [id]));
-    }
+    let api = callable(&addresses.api).map_err(Refusal::bad_request)?;
+    let peer = callable(&addresses.peer).map_err(Refusal::bad_request)?;
+    check_reachable(&peer, node.member_list.current().iter().map(|it| &it.peer)).map_err(Refusal::bad_request)?;
+    check_unused(node, disk, [&api, &peer]).await?;
     let command = MemberCommand::Join { disk, addresses };
     let Outcome::Member(id) = execute(node, command).await? else {
         return Err(Refusal::internal("unexpected reply of the state machine"));
@@ -214,26 +210,37 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     Ok(join_response(node, id))
 }
 
-/// Finds a running member that uses an address of the new node, and returns its id and that address. A member that is down
-/// is no conflict, since it may have moved.
-async fn address_conflict(node: &MembershipContext, disk: u128, addresses: &NodeAddresses) -> Option<(u64, Address)> {
-    let new_addresses = [&addresses.api, &addresses.peer].map(|address| address.parse::<Address>().ok());
+/// Fails if a member has an address of the new node. If that member is down, the new node is most likely its successor on
+/// an empty disk, and would keep it from ever starting again.
+async fn check_unused(node: &MembershipContext, disk: u128, addresses: [&Address; 2]) -> Result<(), Refusal> {
     let is_same_disk = |id: &u64| {
         node.groups.cluster().read(|state| {
             let known = state.members().nodes().get(id);
             known.is_some_and(|known| known.disk == Some(disk))
         })
     };
-    for member in node.member_list.current().iter() {
-        let mut in_use = [&member.api, &member.peer].into_iter();
-        if let Some(address) = in_use.find(|at| new_addresses.contains(&Some((*at).clone())))
-            && !is_same_disk(&member.id)
-            && node.peer_client.responds(member, &Inspection::NODE_STATE).await
-        {
-            return Some((member.id, address.clone()));
-        }
+    let members = node.member_list.current();
+    // A node whose response was lost asks again, and is a member by then.
+    if members.iter().any(|member| is_same_disk(&member.id)) {
+        return Ok(());
     }
-    None
+    for member in members.iter() {
+        let Some(address) = [&member.api, &member.peer].into_iter().find(|at| addresses.contains(at)) else {
+            continue;
+        };
+        let id = member.id;
+        let why = if node.peer_client.responds(member, &Inspection::NODE_STATE).await {
+            format!("n{id} runs at {address}: give this node addresses of its own")
+        } else {
+            format!(
+                "{address} belongs to n{id}, which does not respond. If n{id} has lost its data, add --id {id}, and this \
+                 node takes its place. Otherwise give this node addresses of its own, and run `zonemq member replace \
+                 n{id}` if n{id} never returns"
+            )
+        };
+        return Err(Refusal::conflict(why).with_code(RefusalCode::AddressInUse, [id]));
+    }
+    Ok(())
 }
 
 fn join_response(node: &MembershipContext, id: u64) -> Response {

@@ -4,6 +4,7 @@
 //! `reconciler` changes Raft's membership to match, and `endpoints` serves the requests of the operator.
 
 pub(crate) mod address_reset;
+pub(crate) mod addresses;
 pub(crate) mod catch_up;
 pub(crate) mod context;
 pub(crate) mod destroyed;

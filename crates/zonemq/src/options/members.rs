@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use zonemq_admin::requests::NewNode;
 use zonemq_node::Member;
 use zonemq_world::Address;
 
@@ -23,6 +24,12 @@ impl FromStr for Advertised {
         let (api, peer) = parsed.ok_or("expected two addresses such as 10.0.0.4:9324/10.0.0.4:9424")?;
         Ok(Advertised { api, peer })
     }
+}
+
+/// Parses the addresses of a node that joins.
+pub(crate) fn advertised(text: &str) -> Result<Advertised, String> {
+    text.split('/').try_for_each(NewNode::check_callable)?;
+    Ok(text.parse()?)
 }
 
 /// Parses a node of a cluster: `ID=ZONE@API/PEER`.

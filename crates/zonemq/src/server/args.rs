@@ -11,7 +11,7 @@ use zonemq_node::{Member, Setup, Subnet};
 use zonemq_world::{Address, Host};
 
 use crate::options::heading::{CLUSTER, NETWORK, SECURITY};
-use crate::options::members::{Advertised, member};
+use crate::options::members::{Advertised, advertised, member};
 use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::ServiceArgs;
 use crate::options::{DurationArg, zone};
@@ -76,7 +76,7 @@ pub(crate) struct NodeArgs {
     pub(crate) zone: Option<String>,
     /// Addresses at which clients and other nodes reach a node that joins, for example `10.0.0.4:9324/10.0.0.4:9424`
     /// [default: the address from which it reaches the cluster, and the ports on which it listens]
-    #[arg(help_heading = CLUSTER, long, value_name = "API/PEER", env = "ZONEMQ_ADVERTISE")]
+    #[arg(help_heading = CLUSTER, long, value_name = "API/PEER", value_parser = advertised, env = "ZONEMQ_ADVERTISE")]
     pub(crate) advertise: Option<Advertised>,
     /// Address on which to listen for clients, for example `0.0.0.0:9324` or `[::]:9324` [default: this node's address in the member
     /// list, or for host names except localhost all addresses of IPv4, and of IPv6 once the name has one]
