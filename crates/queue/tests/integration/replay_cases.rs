@@ -21,15 +21,17 @@ use crate::groups::{Entry, Groups, create_topic, subscribe};
 
 type Case = fn(RulesVersion) -> Groups;
 
-pub(crate) const ALL: [(&str, Case); 9] = [
+pub(crate) const ALL: [(&str, Case); 11] = [
     ("case_access", access),
     ("case_contracts", contracts),
     ("case_decisions", decisions),
+    ("case_denials", denials),
     ("case_duplicates", duplicates),
     ("case_filters", filters),
     ("case_full_channel", full_channel),
     ("case_functions", functions),
     ("case_http_endpoints", http_endpoints),
+    ("case_nested_contracts", nested_contracts),
     ("case_sessions", sessions),
 ];
 
@@ -101,15 +103,22 @@ fn access(rules: RulesVersion) -> Groups {
 
 /// A definition gains an optional property.
 fn contracts(rules: RulesVersion) -> Groups {
+    extended_contract(rules, |object| json!({"$defs": {"line": object}}))
+}
+
+/// An object within `allOf` gains an optional property.
+fn nested_contracts(rules: RulesVersion) -> Groups {
+    extended_contract(rules, |object| json!({"allOf": [object]}))
+}
+
+fn extended_contract(rules: RulesVersion, schema_with: fn(Value) -> Value) -> Groups {
     let mut groups = Groups::new(rules, 0);
     apply(&mut groups, create_topic("news"));
-    let set = |properties: Value| {
-        let schema = json!({"$defs": {"line": {"properties": properties}}});
-        let contract = json!({"version": 0, "mode": "observe", "schema": schema});
-        about_topic(TopicCommand::SetContract { topic: topic_key("news"), contract: Some(contract.to_string()) })
-    };
-    apply(&mut groups, set(json!({"item": {}})));
-    apply(&mut groups, set(json!({"count": {}, "item": {}})));
+    for properties in [json!({"item": {}}), json!({"count": {}, "item": {}})] {
+        let schema = schema_with(json!({"properties": properties}));
+        let contract = Some(json!({"version": 0, "mode": "observe", "schema": schema}).to_string());
+        apply(&mut groups, about_topic(TopicCommand::SetContract { topic: topic_key("news"), contract }));
+    }
     groups
 }
 
@@ -118,6 +127,26 @@ fn decisions(rules: RulesVersion) -> Groups {
     let mut groups = filters(rules);
     let undecided = publish("news", testing::message("pear"));
     log_together(&mut groups, GroupId::CLUSTER, [undecided].into_iter());
+    groups
+}
+
+/// A queue has a `Deny` from before the switch to rules 18, and its partitions get their copies after it.
+fn denials(rules: RulesVersion) -> Groups {
+    let mut groups = Groups::new(rules, 2);
+    let queue = queue_key("fruit");
+    let policy = Some(Change::Set(json!({"Statement": [{"Effect": "Deny"}]}).to_string()));
+    let changes = Box::new(AttributeChanges { policy, ..AttributeChanges::default() });
+    let home = groups.directory.group_of_queue(&queue);
+    let spread = Command::Group(Box::new(GroupCommand::Spread(queue.clone())));
+    for command in [create_queue(queue.clone()), Command::SetQueueAttributes { queue, changes }, spread] {
+        apply_in(&mut groups, home, command);
+    }
+    for group in groups.directory.clone().groups() {
+        for to in [17, 18].map(RulesVersion) {
+            apply_in(&mut groups, group, Command::RaiseRules { to });
+        }
+    }
+    groups.flush(Millis(0));
     groups
 }
 
