@@ -47,8 +47,8 @@ pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCal
             url.ok_or_else(no_url).map(|_| Endpoint::Http(endpoint_text.into()))
         }
         "lambda" if caller.has_functions => function(endpoint_text, topic),
-        "email" if caller.is_for_tests => email(EmailProtocol::Text, endpoint_text, topic),
-        "email-json" if caller.is_for_tests => email(EmailProtocol::Json, endpoint_text, topic),
+        "email" if caller.is_for_development => email(EmailProtocol::Text, endpoint_text, topic),
+        "email-json" if caller.is_for_development => email(EmailProtocol::Json, endpoint_text, topic),
         known @ ("email" | "email-json" | "sms" | "application" | "lambda" | "firehose") => {
             let advice = match known {
                 "lambda" => {

@@ -22,11 +22,11 @@ pub struct Defaults {
     pub address: Option<SocketAddr>,
     /// Whether AWS's waiting times of 60 seconds apply, after DeleteQueue and between purges.
     pub cooldown: Cooldown,
-    /// Whether the server is for tests. It then accepts queue URLs of emulators, such as `/queue/orders`, the attribute
-    /// `QueueName`, and subscriptions of e-mail addresses.
+    /// Whether the server is for tests. It then accepts queue URLs of emulators, such as `/queue/orders`, and the
+    /// attribute `QueueName`.
     pub is_for_tests: bool,
-    /// Whether the server is for development or tests. Its topics then accept an `ArchivePolicy` and a
-    /// `DataProtectionPolicy`, which have no effect.
+    /// Whether the server is for development or tests. Its topics then accept an `ArchivePolicy`, a
+    /// `DataProtectionPolicy` and subscriptions of e-mail addresses, which have no effect.
     pub is_for_development: bool,
     /// Whether `MiniStack` runs Lambda functions beside the server, so that they can be subscribed to topics.
     pub has_functions: bool,

@@ -34,8 +34,8 @@ const DIFFERENCES: &[Difference] = &[
             assert!(why.contains(&format!("{protocol} is not supported")), "{why}");
         }
     }),
-    ("servers for tests accept e-mail addresses, which stay pending", |server| {
-        server.defaults.is_for_tests = true;
+    ("servers for development accept e-mail addresses, which stay pending", |server| {
+        server.defaults.is_for_development = true;
         for protocol in ["email", "email-json"] {
             let answer = server.subscribe(TOPIC, protocol, "ops@example.com", &[]);
             assert_eq!(answer, "pending confirmation");

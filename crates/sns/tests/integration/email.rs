@@ -6,9 +6,9 @@ use crate::server::{Server, TOPIC, server_with_a_topic};
 
 const ADDRESS: &str = "ops+alerts@example.com";
 
-fn server_for_tests() -> Server {
+fn server_for_development() -> Server {
     let mut server = server_with_a_topic();
-    server.defaults.is_for_tests = true;
+    server.defaults.is_for_development = true;
     server
 }
 
@@ -34,7 +34,7 @@ fn assert_counts(server: &mut Server, pending: u32, deleted: u32) {
 
 #[test]
 fn address_is_subscribed_once_for_each_protocol() {
-    let mut server = server_for_tests();
+    let mut server = server_for_development();
     let [text, json, again] = ["email", "email-json", "email"].map(|it| subscribe(&mut server, it));
     assert_eq!(text, again);
     assert_ne!(text, json);
@@ -43,11 +43,11 @@ fn address_is_subscribed_once_for_each_protocol() {
 
 #[test]
 fn any_server_shows_and_ends_a_pending_address_from_a_snapshot() {
-    let mut server = server_for_tests();
+    let mut server = server_for_development();
     let arn = subscribe(&mut server, "email-json");
     subscribe(&mut server, "email");
     server.logged.restore_from_snapshot();
-    server.defaults.is_for_tests = false;
+    server.defaults.is_for_development = false;
     let listed = server.ok("ListSubscriptionsByTopic", &[("TopicArn", TOPIC)]);
     let member = format!("SubscriptionArn=PendingConfirmation Owner=000000000000 Protocol=email Endpoint={ADDRESS} ");
     assert!(listed.contains(&member), "{listed}");
@@ -68,7 +68,7 @@ fn any_server_shows_and_ends_a_pending_address_from_a_snapshot() {
 
 #[test]
 fn address_is_no_webhook_and_no_token_confirms_it() {
-    let mut server = server_for_tests();
+    let mut server = server_for_development();
     subscribe(&mut server, "email");
     let topics = server.logged.state.topics();
     assert_eq!(topics.webhooks().count(), 0);
@@ -85,7 +85,7 @@ fn address_is_no_webhook_and_no_token_confirms_it() {
 
 #[test]
 fn address_expires_after_two_days() {
-    let mut server = server_for_tests();
+    let mut server = server_for_development();
     let first = subscribe(&mut server, "email");
     server.now = server.now + Seconds(48 * 3_600);
     assert_ne!(subscribe(&mut server, "email"), first);
@@ -94,7 +94,7 @@ fn address_expires_after_two_days() {
 
 #[test]
 fn address_can_have_a_filter_but_no_raw_delivery_or_delivery_policy() {
-    let mut server = server_for_tests();
+    let mut server = server_for_development();
     let arn = subscribe(&mut server, "email");
     let set = |name, value| [("SubscriptionArn", &*arn), ("AttributeName", name), ("AttributeValue", value)];
     server.ok("SetSubscriptionAttributes", &set("RawMessageDelivery", "false"));
@@ -115,7 +115,7 @@ fn address_can_have_a_filter_but_no_raw_delivery_or_delivery_policy() {
 
 #[test]
 fn invalid_addresses_and_fifo_topics_are_refused() {
-    let mut server = server_for_tests();
+    let mut server = server_for_development();
     let too_long = format!("{}@example.com", "a".repeat(243));
     for address in
         ["", "ops", "@example.com", "ops@", "a@b@example.com", "a b@example.com", "http://a@example.com", &too_long]
