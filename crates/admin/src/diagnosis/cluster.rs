@@ -42,11 +42,7 @@ impl Diagnosis {
         let silent = reports.silent();
         let next_steps: Vec<NextStep> =
             next_steps(reports, &groups, &silent).into_iter().chain(restore_key(reports)).collect();
-        for group in groups.iter_mut().filter(|it| it.state != GroupState::Available) {
-            let concerns_group =
-                |step: &&NextStep| matches!(step, NextStep::Replace { node, .. } if group.members.is_voter(*node));
-            group.next_step = next_steps.iter().find(concerns_group).or(next_steps.first()).cloned();
-        }
+        assign_steps(&mut groups, &next_steps);
         Diagnosis {
             backup: Backup::of(&groups),
             unavailable_partitions: unavailable_partitions(reports, &groups),
@@ -57,6 +53,21 @@ impl Diagnosis {
         }
     }
 
+    /// Takes into account that the processes of these nodes run, although they have not answered. A timeout does not
+    /// show that their data is lost, so no step that gives it up remains.
+    pub fn note_running(&mut self, nodes: BTreeSet<u64>) {
+        if nodes.is_empty() {
+            return;
+        }
+        self.next_steps.retain(|step| match step {
+            NextStep::Replace { node, .. } => !nodes.contains(node),
+            NextStep::Recover { .. } | NextStep::Restore => false,
+            _ => true,
+        });
+        self.next_steps.insert(0, NextStep::Investigate { nodes });
+        assign_steps(&mut self.groups, &self.next_steps);
+    }
+
     /// The groups that are not known to serve requests.
     pub fn outages(&self) -> impl Iterator<Item = &GroupDiagnosis> {
         self.groups.iter().filter(|group| !group.state.serves())
@@ -65,6 +76,15 @@ impl Diagnosis {
     /// Whether a group stays down unless silent nodes return, or an operator recovers it.
     pub fn needs_recovery(&self) -> bool {
         self.next_steps.iter().any(|step| matches!(step, NextStep::Recover { .. } | NextStep::Restore))
+    }
+}
+
+/// Gives each group that is not available the step that concerns it most.
+fn assign_steps(groups: &mut [GroupDiagnosis], steps: &[NextStep]) {
+    for group in groups.iter_mut().filter(|it| it.state != GroupState::Available) {
+        let concerns_group =
+            |step: &&NextStep| matches!(step, NextStep::Replace { node, .. } if group.members.is_voter(*node));
+        group.next_step = steps.iter().find(concerns_group).or(steps.first()).cloned();
     }
 }
 

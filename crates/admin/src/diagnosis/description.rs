@@ -67,6 +67,7 @@ pub fn capitalized(text: &str) -> String {
 
 fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {
     let cluster_effect = match group.group {
+        _ if group.state == GroupState::Unknown => "",
         0 if has_queue_groups => " Members and access keys cannot be changed.",
         0 => " No message can be sent or received.",
         _ => "",

@@ -266,7 +266,9 @@ fn without_leader(reports: &Reports<'_>, group: u32, members: &GroupMembers) -> 
         return (GroupState::Unknown, Need::Time, format!("n{node} is reading its data"));
     }
     if reports.longest_log(group).is_none() {
-        return if reports.silent().is_empty() && !reports.statuses.is_empty() {
+        return if reports.statuses.is_empty() {
+            (GroupState::Unknown, Need::Data, "no node responds".to_owned())
+        } else if reports.silent().is_empty() {
             (GroupState::Lost, Need::Data, "no node has its data".to_owned())
         } else {
             (GroupState::Unknown, Need::Data, "no node that responds has its data".to_owned())

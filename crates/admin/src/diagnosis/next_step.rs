@@ -56,6 +56,11 @@ pub enum NextStep {
         /// The key.
         key: MissingKey,
     },
+    /// Find out why nodes do not answer, although their processes run. Only the command line can know this.
+    Investigate {
+        /// The nodes.
+        nodes: BTreeSet<u64>,
+    },
 }
 
 /// A comma-separated list, as command-line options take it.
@@ -111,7 +116,10 @@ impl fmt::Display for NextStep {
                 "Wait for elections and copies to end. If nothing changes, check the network between the nodes, and \
                  read their logs.",
             ),
-            NextStep::FreeSpace => f.write_str("Enlarge the full disks, or receive and delete messages."),
+            NextStep::FreeSpace => f.write_str(
+                "Enlarge the full disks, or receive and delete messages. If a disk has free space, check its inodes and \
+                 quotas.",
+            ),
             NextStep::Replace { node, add_in_zone } => {
                 write!(
                     f,
@@ -152,8 +160,15 @@ impl fmt::Display for NextStep {
                 names(nodes)
             ),
             NextStep::Restore => f.write_str(
-                "Start the nodes that have data, or restore a backup. To create a new cluster, start one node with \
-                 --bootstrap.",
+                "Start the nodes that have data, or repair the network to them. Only if no node has any, restore a \
+                 backup, or create a new cluster by starting one node with --bootstrap.",
+            ),
+            NextStep::Investigate { nodes } => write!(
+                f,
+                "{}, but did not answer: {}. A node may be slow, paused, or still reading its data. Check its log and \
+                 the load of its machine, and run `zonemq status` again. If it hangs, kill it and start it again.",
+                if nodes.len() == 1 { "The process runs" } else { "The processes run" },
+                names(nodes)
             ),
         }
     }

@@ -336,3 +336,18 @@ fn change_that_has_not_reached_a_group_is_shown_once_although_all_groups_serve()
         "The deletion of orders is stored in group 1, but has not reached queue group 2."
     );
 }
+
+#[test]
+fn no_step_gives_up_a_node_whose_process_runs() {
+    for silent in [&[3][..], &[2, 3], &[4, 5, 6], &[1, 2, 3, 4, 5, 6]] {
+        let mut diagnosis = diagnose(&after(silent, &[], if silent == [3] { &[] } else { &[0, 1, 2] }));
+        let nodes: BTreeSet<u64> = silent.iter().copied().collect();
+        diagnosis.note_running(nodes.clone());
+        let step = NextStep::Investigate { nodes };
+        assert!(diagnosis.groups.iter().filter_map(|it| it.next_step.as_ref()).all(|it| *it == step));
+        assert_eq!(diagnosis.next_steps, [step]);
+    }
+    let mut one_is_down = diagnose(&after(&[3, 5], &[], &[]));
+    one_is_down.note_running([3].into());
+    assert_matches!(one_is_down.next_steps[..], [NextStep::Investigate { .. }, NextStep::Replace { node: 5, .. }]);
+}

@@ -15,6 +15,9 @@ use super::replicas::{QueueNames, replicas, spread_queues};
 use crate::config::Member;
 use crate::space::memory::MemoryReports;
 
+/// A queue time that is ahead is reported from a minute on, like one that is behind.
+const MAX_UNREPORTED_LEAD_MILLIS: i64 = 60_000;
+
 pub(crate) fn status_of(node: &StatusContext) -> Status {
     let config = &node.config;
     let group = node.groups.cluster().status();
@@ -43,6 +46,8 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         CopyState::Filling { until } => (ReplicaCopy::Filling, Some(until)),
     };
     let lags = node.groups.replicas().filter_map(|it| it.group.time().large_lag());
+    let offsets = node.groups.replicas().filter_map(|it| it.group.time().wall_clock_ahead_millis());
+    let lead_millis = offsets.min().filter(|it| *it < -MAX_UNREPORTED_LEAD_MILLIS).map(i64::unsigned_abs);
     Status {
         cluster: config.cluster.clone(),
         cluster_fingerprint: node.dispatcher.peers.cluster_id().map(|id| (id >> 96) as u32),
@@ -86,6 +91,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         hand_overs: node.slow_zones.hand_overs(),
         replicas: None,
         queue_time_lag_seconds: lags.max().map(|lag| lag.as_secs()),
+        queue_time_lead_seconds: lead_millis.map(|millis| millis / 1000),
     }
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod queue_groups;
 pub(crate) mod queue_names;
 mod rules;
 pub(crate) mod scale;
+pub(crate) mod second_try;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -90,6 +91,8 @@ pub(crate) struct NodeStatus {
     pub(crate) memory: Option<MemoryUse>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) queue_time_lag_seconds: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) queue_time_lead_seconds: Option<u64>,
 }
 
 /// Asks all nodes of a local cluster.
@@ -157,7 +160,8 @@ async fn ask_through(view: &View, node: &ViewedNode) -> Vec<Status> {
 fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
     let status_of = |node: &ViewedNode| statuses.iter().find(|it| it.id == node.id).cloned();
     let mut nodes: Vec<NodeStatus> = view.nodes.iter().map(|node| NodeStatus::new(node, status_of(node))).collect();
-    let diagnosis = diagnose(&statuses);
+    let mut diagnosis = diagnose(&statuses);
+    diagnosis.note_running(nodes.iter().filter(|it| it.alive && it.role.is_none()).map(|it| it.id).collect());
     let groups = statuses.iter().flat_map(|it| &it.queue_groups).map(|it| it.report.clone());
     let mut queue_groups = queue_groups::merged(groups.collect());
     for (group, found) in queue_groups.iter_mut().zip(diagnosis.groups.iter().skip(1)) {
@@ -225,7 +229,10 @@ pub(crate) async fn best_node(view: &View) -> Result<&ViewedNode, Failure> {
     if let Some(named) = view.named() {
         return Ok(named);
     }
-    let status = ask_all(view).await?;
+    let mut status = ask_all(view).await?;
+    if status.nodes.iter().all(|node| node.role.is_none()) {
+        status = second_try::ask_patiently(view, &[]).await?;
+    }
     let answering = status.nodes.iter().find(|node| node.role.is_some());
     let best = status.leader().or(answering.map(|node| node.id));
     let node = view.nodes.iter().find(|node| best == Some(node.id));
@@ -249,20 +256,20 @@ fn set_standings(nodes: &mut [NodeStatus], members: Vec<StatusMember>) {
 impl ClusterStatus {
     /// Reasons why nodes do not accept requests yet, if these will resolve themselves.
     pub(crate) fn temporary_problems(&self) -> Vec<String> {
-        let is_empty = |node: &NodeStatus| node.copy == Some(ReplicaCopy::Empty);
-        if self.nodes.len() > 1 && self.nodes.iter().all(is_empty) {
-            let sentence = "No node has data yet. To create the cluster, start one node with --bootstrap.";
-            return vec![sentence.to_owned()];
-        }
         let committed = self.nodes.iter().filter_map(|node| node.committed_index);
         let committed = committed.max().unwrap_or(0);
         let unfinished = self.nodes.iter().filter_map(|node| {
             let applied = node.applied_index?;
             let is_behind = applied < committed;
-            node.missing_data()
+            self.missing_data(node)
                 .or_else(|| is_behind.then(|| format!("n{} is catching up: entry {applied} of {committed}.", node.id)))
         });
         unfinished.collect()
+    }
+
+    /// What a node that lacks data waits for. A single node has no other to wait for, so only the diagnosis applies to it.
+    pub(crate) fn missing_data(&self, node: &NodeStatus) -> Option<String> {
+        node.missing_data().filter(|_| self.nodes.len() > 1)
     }
 
     /// The leader of the latest term. A deposed leader may still consider itself one, in an older term.
@@ -310,13 +317,20 @@ impl NodeStatus {
             disk: status.disk,
             memory: status.memory,
             queue_time_lag_seconds: status.queue_time_lag_seconds,
+            queue_time_lead_seconds: status.queue_time_lead_seconds,
             ..process
         }
     }
 
-    pub(crate) fn missing_data(&self) -> Option<String> {
+    fn missing_data(&self) -> Option<String> {
         let id = self.id;
         match (self.copy?, self.filled_at_index) {
+            (ReplicaCopy::Empty | ReplicaCopy::Filling, _) if !self.votes() && self.applied_index == Some(0) => {
+                Some(format!(
+                    "The copy of n{id} is missing. If it does not arrive, check that the other nodes reach the peer \
+                 address of n{id}."
+                ))
+            }
             (ReplicaCopy::Empty | ReplicaCopy::Filling, _) if !self.votes() => {
                 Some(format!("n{id} is receiving a copy of all data."))
             }

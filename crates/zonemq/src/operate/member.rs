@@ -21,8 +21,8 @@ use zonemq_world::real::RealWorld;
 use zonemq_world::{Random, World};
 
 use crate::client::operator_request::{ask, parsed};
-use crate::client::status::ask_all;
 use crate::client::status::scale::unused_nodes;
+use crate::client::status::second_try::ask_patiently;
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::{DataFolder, LocalNode, free_port};
@@ -31,6 +31,7 @@ use crate::local::processes::Processes;
 use crate::local::stopped_nodes::no_longer_stopped;
 use crate::options::{ClusterArgs, DataArgs, node_name, zone};
 use crate::terminal::output::print_line;
+use crate::terminal::paragraph::for_terminal;
 use crate::terminal::{diagnosis, table};
 
 /// How long a change is watched. A small copy takes seconds, and a node must keep up for five more before it votes. A
@@ -100,9 +101,13 @@ pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
             if json {
                 print_line!("{}", answer.trim_end());
             } else {
-                print_line!("{}", render_table(&parsed::<Vec<_>>(&answer)?));
+                let listed: Vec<MemberInfo> = parsed(&answer)?;
+                print_line!("{}", render_table(&listed));
+                for advice in listed.iter().filter_map(peer_address_advice) {
+                    print_line!("{}", for_terminal(&advice));
+                }
                 let view = View::of(&operator).await?;
-                diagnosis::print(&ask_all(&view).await?.diagnosis, view.endpoint());
+                diagnosis::print(&ask_patiently(&view, &[]).await?.diagnosis, view.endpoint());
             }
             Ok(())
         }
@@ -297,7 +302,20 @@ fn is_draining(member: &MemberInfo) -> bool {
 }
 
 fn is_empty(member: &MemberInfo) -> bool {
-    member.copy == Some(ReplicaCopy::Empty)
+    member.copy == Some(ReplicaCopy::Empty) || member.applied_index == Some(0)
+}
+
+fn is_up_to_date(member: &MemberInfo) -> bool {
+    member.applied_index.is_some_and(|applied| applied + ENTRIES_IN_FLIGHT > member.last_log_index)
+}
+
+/// A wrong peer address shows only in a learner that gets no copy, or that the other nodes cannot ask.
+fn peer_address_advice(member: &MemberInfo) -> Option<String> {
+    let MemberInfo { id, peer, .. } = member;
+    let is_learner = member.now == Some(MemberStanding::Learner) && member.wanted == Learner;
+    (is_learner && (is_empty(member) || !member.answers)).then(|| {
+        format!("n{id} gets its copy only if the other nodes reach it at {peer}: check --advertise and the firewall.")
+    })
 }
 
 /// The current state of the member.
@@ -306,7 +324,14 @@ fn state(member: &MemberInfo) -> String {
         (Some(MemberStanding::Voter), Voter) if is_empty(member) => "will vote once it has data".to_owned(),
         (Some(MemberStanding::Voter), Voter) => "votes".to_owned(),
         (Some(MemberStanding::Learner), Drained) if is_draining(member) => "gives up its queue groups".to_owned(),
+        (Some(MemberStanding::Learner), Learner) if is_empty(member) => "its copy is missing".to_owned(),
+        (Some(MemberStanding::Learner), Learner) if !member.answers => "its copy is missing or unreachable".to_owned(),
         (Some(MemberStanding::Learner), Learner) if member.is_needed_by_queue_groups => "holds queue groups".to_owned(),
+        (Some(MemberStanding::Learner), Learner)
+            if member.copy != Some(ReplicaCopy::Whole) || !is_up_to_date(member) =>
+        {
+            "its copy is incomplete".to_owned()
+        }
         (Some(MemberStanding::Learner), Learner) => "has all data, and can vote".to_owned(),
         (Some(MemberStanding::Learner), Drained) => "drained: can be stopped".to_owned(),
         (Some(MemberStanding::Learner), Voter) => "will vote once it keeps up".to_owned(),
@@ -324,7 +349,7 @@ fn copy_progress(member: &MemberInfo) -> String {
         let is_silent = !member.answers;
         return if is_silent { "does not respond" } else { "" }.to_owned();
     };
-    if applied + ENTRIES_IN_FLIGHT > member.last_log_index {
+    if is_up_to_date(member) {
         // The numbers are those of the cluster's own group.
         let lacks_queue_groups = member.copy == Some(ReplicaCopy::Filling);
         return if lacks_queue_groups { "incomplete" } else { "100 %" }.to_owned();
@@ -417,5 +442,20 @@ mod tests {
         let without_queue_groups =
             MemberInfo { copy: Some(ReplicaCopy::Filling), ..member(Some(MemberStanding::Voter), Voter, Some(200)) };
         assert_eq!(copy_progress(&without_queue_groups), "incomplete");
+    }
+
+    #[test]
+    fn learner_is_said_to_have_all_data_only_if_it_reports_so() {
+        let learner = |applied_index| member(Some(MemberStanding::Learner), Learner, applied_index);
+        for (member, expected, names_peer_address) in [
+            (learner(Some(200)), "has all data, and can vote", false),
+            (learner(Some(50)), "its copy is incomplete", false),
+            (MemberInfo { copy: Some(ReplicaCopy::Filling), ..learner(Some(200)) }, "its copy is incomplete", false),
+            (MemberInfo { last_log_index: 9, ..learner(Some(0)) }, "its copy is missing", true),
+            (learner(None), "its copy is missing or unreachable", true),
+        ] {
+            assert_eq!(state(&member), expected);
+            assert_eq!(peer_address_advice(&member).is_some(), names_peer_address, "{expected}");
+        }
     }
 }

@@ -9,7 +9,8 @@ use zonemq_admin::prediction::names;
 
 use crate::client::status::queue_groups::{members, state};
 use crate::client::status::queue_names::add_queue_names;
-use crate::client::status::{ClusterStatus, ask_all, faults};
+use crate::client::status::second_try::{SECOND_TIMEOUT, ask_patiently};
+use crate::client::status::{ClusterStatus, faults};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::http::Client;
@@ -51,7 +52,8 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         let folder = local.as_ref().map(|(folder, _)| folder);
         tokio::join!(faults::active(&view, folder), regional(local.as_ref()))
     };
-    let (status, (faults, regional)) = tokio::join!(ask_all(&view), side_requests);
+    let stopped = local.as_ref().map_or_else(Vec::new, stopped_with_data);
+    let (status, (faults, regional)) = tokio::join!(ask_patiently(&view, &stopped), side_requests);
     let mut status = status?;
     add_queue_names(&view, &mut status.diagnosis).await;
     status.add_largest_queues(&view).await;
@@ -76,11 +78,11 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
             print_line!("{}", for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them.")));
         }
         // A node that a fault has stopped needs no replacement, as long as it has its data.
-        let stopped = local.as_ref().map_or_else(Vec::new, stopped_with_data);
-        status
-            .diagnosis
-            .next_steps
-            .retain(|it| !matches!(it, NextStep::Replace { node, .. } if stopped.contains(node)));
+        status.diagnosis.next_steps.retain(|step| match step {
+            NextStep::Replace { node, .. } => !stopped.contains(node),
+            NextStep::Investigate { nodes } => !nodes.iter().all(|node| stopped.contains(node)),
+            _ => true,
+        });
         let is_stopped =
             |(folder, cluster): &(DataFolder, Cluster)| folder.living(&cluster.nodes).is_ok_and(|it| it.is_empty());
         if stopped.is_empty() && local.as_ref().is_some_and(is_stopped) {
@@ -122,9 +124,9 @@ async fn regional(local: Option<&(DataFolder, Cluster)>) -> Option<String> {
     let (folder, cluster) = local?;
     let address = cluster.regional?;
     let state = if router::running(folder, cluster).is_some() {
-        match Client::default().status(address).await {
+        match Client::default().with_timeout(SECOND_TIMEOUT).status(address).await {
             Ok(node) => format!("passes requests to n{}", node.id),
-            Err(_) => "does not respond, or reaches no node".to_owned(),
+            Err(_) => "has a running router, but no node answered through it in time".to_owned(),
         }
     } else if folder.living(&cluster.nodes).ok()?.is_empty() {
         return None;
@@ -150,7 +152,7 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
                 node.id
             ));
         }
-        remarks.extend(node.missing_data());
+        remarks.extend(status.missing_data(node));
     }
     for hand_over in &status.hand_overs {
         let group_suffix = match hand_over.group {

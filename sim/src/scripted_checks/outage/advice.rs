@@ -87,9 +87,11 @@ impl Outage {
                 self.operator.add_node(ZONES.into_iter().find(is_free).unwrap_or(ZONES[0]))?;
                 self.operator.pass(Duration::from_secs(1))?;
             }
-            NextStep::FreeSpace | NextStep::Restore | NextStep::Separate { .. } | NextStep::UseKey { .. } => {
-                bail!("the advice does not fit: {step}")
-            }
+            NextStep::FreeSpace
+            | NextStep::Restore
+            | NextStep::Separate { .. }
+            | NextStep::UseKey { .. }
+            | NextStep::Investigate { .. } => bail!("the advice does not fit: {step}"),
         }
         Ok(true)
     }

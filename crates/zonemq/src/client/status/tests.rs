@@ -24,7 +24,7 @@ pub(crate) fn node(id: u64, copy: ReplicaCopy, applied_index: u64) -> NodeStatus
 }
 
 #[test]
-fn learner_without_data_is_reported_as_copying_and_needs_no_recovery() {
+fn learner_without_data_needs_no_recovery() {
     let learner = |copy: Option<ReplicaCopy>| NodeStatus {
         standing: Some(MemberStanding::Learner),
         copy,
@@ -33,6 +33,8 @@ fn learner_without_data_is_reported_as_copying_and_needs_no_recovery() {
     for copy in [ReplicaCopy::Empty, ReplicaCopy::Filling] {
         let message = learner(Some(copy)).missing_data();
         assert_eq!(message.as_deref(), Some("n4 is receiving a copy of all data."));
+        let message = NodeStatus { applied_index: Some(0), ..learner(Some(copy)) }.missing_data().expect("a message");
+        assert!(message.starts_with("The copy of n4 is missing") && !message.contains("recover"), "{message}");
     }
     for copy in [None, Some(ReplicaCopy::Whole)] {
         assert_eq!(learner(copy).missing_data(), None, "{copy:?}");
@@ -55,15 +57,9 @@ fn a_node_that_has_just_joined_has_no_vote() {
 }
 
 #[test]
-fn status_suggests_bootstrap_if_all_nodes_are_empty() {
-    let status = ClusterStatus {
-        nodes: vec![node(1, ReplicaCopy::Empty, 0), node(2, ReplicaCopy::Empty, 0)],
-        ..ClusterStatus::default()
-    };
-    let [message] = &status.temporary_problems()[..] else {
-        panic!("one sentence for all");
-    };
-    assert!(message.contains("--bootstrap"), "{message}");
+fn single_node_without_data_does_not_wait_for_other_nodes() {
+    let status = ClusterStatus { nodes: vec![node(1, ReplicaCopy::Empty, 0)], ..ClusterStatus::default() };
+    assert_eq!(status.temporary_problems(), [""; 0]);
 }
 
 #[test]
