@@ -1,6 +1,7 @@
 //! End-to-end tests: they run the `zonemq` program and real clusters. Each module covers one feature.
 
 mod access_keys;
+mod accidents;
 mod bench;
 mod chaos;
 mod cluster_choice;

@@ -15,7 +15,7 @@ use anyhow::Context;
 use clap::{ArgMatches, Args};
 use tempfile::TempDir;
 use zonemq_faults::chaos::Behaviour;
-use zonemq_node::Setup;
+use zonemq_node::{ScriptState, Setup};
 
 use self::other_services::{OtherServices, until_emulator_responds};
 use self::protections::Protections;
@@ -197,6 +197,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let _hints = shows_hints.then(|| HintPrinter::start(folder.clone()));
     let mut children = Children::start(&folder, &cluster, lifetime)?;
 
+    let mut failed_scripts = Vec::new();
     let starting = async {
         wait_until_ready(&folder, &cluster, &mut children).await?;
         cluster.formed = true;
@@ -214,7 +215,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
             restore::until_all_vote(&folder, &cluster).await?;
         }
         services.until_ready(&cluster).await?;
-        set_up(&folder, &cluster, &plan, setup).await?;
+        failed_scripts = set_up(&folder, &cluster, &plan, setup).await?;
         if args.is_internal() || args.detach {
             // From now on, the triggers run elsewhere: in `with`, or after `--detach` in a process of their own.
             services.stop_triggers().await;
@@ -241,6 +242,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     };
     undo.cancel();
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
+    print_failed_scripts(&args, &failed_scripts);
     // With `--json`, programs expect only that one line.
     let announce = |message: &str| {
         if !args.json {
@@ -292,8 +294,23 @@ async fn print_ready(
     Ok(())
 }
 
-/// Applies the file and runs the scripts.
-async fn set_up(folder: &DataFolder, cluster: &Cluster, plan: &SetupPlan, setup: Setup) -> Result<(), Failure> {
+/// Repeats which scripts have failed, as the last line of the start. Under `with`, no other lines hide the failures.
+fn print_failed_scripts(args: &UpArgs, failed: &[String]) {
+    let line = format!("The setup is incomplete, because these init scripts failed: {}.", failed.join(", "));
+    match (failed.is_empty() || args.is_internal(), args.json) {
+        (true, _) => {}
+        (false, true) => print_error!("{line}"),
+        (false, false) => print_line!("{line}"),
+    }
+}
+
+/// Applies the file and runs the scripts. Returns the names of those that failed.
+async fn set_up(
+    folder: &DataFolder,
+    cluster: &Cluster,
+    plan: &SetupPlan,
+    setup: Setup,
+) -> Result<Vec<String>, Failure> {
     let nodes =
         WaitingNodes { client: local_client(folder), addresses: cluster.nodes.iter().map(|node| node.api).collect() };
     plan.apply_file(&nodes).await?;
@@ -302,8 +319,11 @@ async fn set_up(folder: &DataFolder, cluster: &Cluster, plan: &SetupPlan, setup:
     }
     let runner = || ScriptRunner::new(folder, cluster);
     let progress = plan.run_scripts(&nodes, runner).await?;
+    let failed = progress.scripts.iter().filter(|(_, state)| *state == ScriptState::Error);
+    let failed = failed.map(|(name, _)| name.clone()).collect();
     // The finished setup is saved, so that a restarted node does not wait for the scripts.
-    Ok(folder.save_setup(&Setup { progress, ..setup })?)
+    folder.save_setup(&Setup { progress, ..setup })?;
+    Ok(failed)
 }
 
 fn temporary_folder() -> anyhow::Result<TempDir> {
