@@ -5,6 +5,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-contracts", &[]),
     ("zonemq-bug-injection", &[]),
     ("zonemq-keys", &[]),
+    ("zonemq-cluster-tls", &["zonemq-keys"]),
     ("zonemq-policy", &[]),
     ("zonemq-signature", &["zonemq-keys"]),
     ("zonemq-test", &[]),
@@ -20,6 +21,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "zonemq-raft",
         &[
+            "zonemq-cluster-tls",
             "zonemq-keys",
             "zonemq-bug-injection",
             "zonemq-queue",
@@ -35,6 +37,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "zonemq-admin",
             "zonemq-cloudwatch",
+            "zonemq-cluster-tls",
             "zonemq-faults",
             "zonemq-keys",
             "zonemq-policy",

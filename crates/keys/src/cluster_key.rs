@@ -39,6 +39,8 @@ pub enum Purpose {
     Fingerprint,
     /// Authenticates a router to the nodes.
     Router,
+    /// Authenticates both ends of an encrypted connection from a router to a node.
+    RouterTls,
     /// Admits zonemq to the port of `MiniStack`.
     Bridge,
 }
@@ -65,6 +67,7 @@ impl Purpose {
             Purpose::Passes(TokenPurpose::Console) => "sessions of the console".to_owned(),
             Purpose::Fingerprint => "fingerprint".to_owned(),
             Purpose::Router => "router".to_owned(),
+            Purpose::RouterTls => "connections of routers".to_owned(),
             Purpose::Bridge => "bridge".to_owned(),
         }
     }

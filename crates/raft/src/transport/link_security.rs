@@ -5,8 +5,6 @@
 //! A node can have several keys while they are being rotated. `LinkKey::None` stands for connections without TLS, as in
 //! clusters that were created before there were keys.
 
-mod raw_keys;
-
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -17,9 +15,9 @@ use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, OtherError, ServerConfig};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-use zonemq_keys::ClusterKey;
+use zonemq_cluster_tls::{self as raw_keys, AcceptedKeys, OwnKeys, cryptography, public_keys};
+use zonemq_keys::{ClusterKey, Purpose};
 
-use self::raw_keys::{AcceptedKeys, OwnKeys, cryptography, public_keys};
 use crate::types::NodeId;
 
 /// The first byte of a TLS connection. No frame starts with it, because it would be too long.
@@ -139,7 +137,7 @@ impl LinkSecurity {
             .collect();
         let accepts_plaintext = cluster.len() < keys.len();
         let provider = Arc::new(cryptography());
-        let own = Arc::new(OwnKeys::new(&provider, &cluster, me)?);
+        let own = Arc::new(OwnKeys::new(&provider, &cluster, Purpose::Node(me))?);
         let member_keys = AcceptedKeys::default();
         let server_config = if cluster.is_empty() {
             None
@@ -162,7 +160,7 @@ impl LinkSecurity {
     pub(crate) fn admit(&self, member: NodeId) -> Result<(), LinkKeyError> {
         for node in member..=member.saturating_add(LATER_IDS) {
             if !self.0.members.contains_node(node) {
-                self.0.members.extend(public_keys(&self.0.cluster, node)?);
+                self.0.members.extend(public_keys(&self.0.cluster, Purpose::Node(node))?);
             }
         }
         Ok(())
@@ -173,7 +171,7 @@ impl LinkSecurity {
         let keys = &self.0;
         let mut modes = Vec::new();
         if !keys.cluster.is_empty() {
-            let peer_keys = AcceptedKeys::from(public_keys(&keys.cluster, peer)?);
+            let peer_keys = AcceptedKeys::from(public_keys(&keys.cluster, Purpose::Node(peer))?);
             modes.push(LinkMode::Tls {
                 config: Arc::new(raw_keys::client(&keys.provider, &keys.own, peer_keys, keys.members.clone())?),
                 name: keys.own.server_name()?,

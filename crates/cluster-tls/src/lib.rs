@@ -1,4 +1,8 @@
-//! Implements rustls's traits with raw public keys instead of certificates.
+//! Configures TLS 1.3 with raw public keys (RFC 7250) instead of certificates, for the connections between nodes, and
+//! for those from routers to nodes.
+//!
+//! Each key pair is derived from the cluster key and a [`Purpose`], so all that have the cluster key know each other's
+//! public keys. Both ends of a connection prove their keys. Nothing expires, and clocks do not matter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,53 +25,65 @@ use rustls::{
 };
 use zonemq_keys::{ClusterKey, Purpose};
 
-use crate::types::NodeId;
-
 /// The DER prefixes of Ed25519 keys: private (RFC 5958) and public (RFC 8410).
 const PRIVATE_KEY_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 const PUBLIC_KEY_PREFIX: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 
-/// Public keys, each with its node.
-type PublicKeys = BTreeMap<Vec<u8>, NodeId>;
+/// Public keys, each with the purpose from which it is derived.
+pub type PublicKeys = BTreeMap<Vec<u8>, Purpose>;
 
 /// The accepted public keys. Clones share them, and keys can be added.
 #[derive(Clone, Debug, Default)]
-pub(super) struct AcceptedKeys(Arc<RwLock<Known>>);
+pub struct AcceptedKeys(Arc<RwLock<Known>>);
 
 #[derive(Debug, Default)]
 struct Known {
     keys: PublicKeys,
-    nodes: BTreeSet<NodeId>,
+    nodes: BTreeSet<u64>,
 }
 
 impl From<PublicKeys> for AcceptedKeys {
     fn from(keys: PublicKeys) -> AcceptedKeys {
-        let nodes = keys.values().copied().collect();
-        AcceptedKeys(Arc::new(RwLock::new(Known { keys, nodes })))
+        let accepted = AcceptedKeys::default();
+        accepted.extend(keys);
+        accepted
     }
 }
 
 impl AcceptedKeys {
-    pub(super) fn extend(&self, keys: PublicKeys) {
+    /// Accepts these keys too.
+    pub fn extend(&self, keys: PublicKeys) {
         let mut known = self.0.write();
-        known.nodes.extend(keys.values());
+        known.nodes.extend(keys.values().copied().filter_map(node_with));
         known.keys.extend(keys);
     }
 
-    pub(super) fn contains_node(&self, node: NodeId) -> bool {
+    /// Whether the keys of this node are accepted.
+    pub fn contains_node(&self, node: u64) -> bool {
         let known = self.0.read();
         known.nodes.contains(&node)
     }
 
     /// Returns the node that has this public key.
-    pub(super) fn node_of(&self, key: &[u8]) -> Option<NodeId> {
-        let known = self.0.read();
-        known.keys.get(key).copied()
+    pub fn node_of(&self, key: &[u8]) -> Option<u64> {
+        self.0.read().keys.get(key).copied().and_then(node_with)
+    }
+
+    fn contains(&self, key: &[u8]) -> bool {
+        self.0.read().keys.contains_key(key)
     }
 }
 
+fn node_with(purpose: Purpose) -> Option<u64> {
+    match purpose {
+        Purpose::Node(node) => Some(node),
+        _ => None,
+    }
+}
+
+/// The algorithms of these connections.
 #[expect(deprecated, reason = "the library that knows post-quantum keys takes longer to build than all of zonemq")]
-pub(super) fn cryptography() -> CryptoProvider {
+pub fn cryptography() -> CryptoProvider {
     CryptoProvider {
         // The fastest cipher suites on processors with and without AES instructions.
         cipher_suites: vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256],
@@ -75,7 +91,8 @@ pub(super) fn cryptography() -> CryptoProvider {
     }
 }
 
-pub(super) fn server(
+/// Configures a server that accepts the clients with the keys in `members`.
+pub fn server(
     provider: &Arc<CryptoProvider>,
     own: &Arc<OwnKeys>,
     members: AcceptedKeys,
@@ -89,7 +106,9 @@ pub(super) fn server(
     Ok(config)
 }
 
-pub(super) fn client(
+/// Configures a client that accepts a server with one of `peer_keys`. If the server has the key of another of the
+/// `members`, the error names that member.
+pub fn client(
     provider: &Arc<CryptoProvider>,
     own: &Arc<OwnKeys>,
     peer_keys: AcceptedKeys,
@@ -104,22 +123,22 @@ pub(super) fn client(
     Ok(config)
 }
 
-/// The public keys of a node, one for each cluster key.
-pub(super) fn public_keys(cluster: &[ClusterKey], node: NodeId) -> Result<PublicKeys, Error> {
-    let keys = cluster.iter().map(|key| Ok((public_key(key, node)?, node)));
+/// The public keys for one purpose, one for each cluster key.
+pub fn public_keys(cluster: &[ClusterKey], purpose: Purpose) -> Result<PublicKeys, Error> {
+    let keys = cluster.iter().map(|key| Ok((public_key(key, purpose)?, purpose)));
     keys.collect()
 }
 
-fn public_key(key: &ClusterKey, node: NodeId) -> Result<Vec<u8>, Error> {
-    let seed = key.derive(Purpose::Node(node));
+fn public_key(key: &ClusterKey, purpose: Purpose) -> Result<Vec<u8>, Error> {
+    let seed = key.derive(purpose);
     let pair = Ed25519KeyPair::from_seed_unchecked(seed.expose()).map_err(|error| Error::General(error.to_string()))?;
     Ok([PUBLIC_KEY_PREFIX, pair.public_key().as_ref()].concat())
 }
 
-/// The private keys of this node, one for each cluster key, the preferred one first. Both sides tell each other which
+/// The private keys of one end, one for each cluster key, the preferred one first. Both sides tell each other which
 /// cluster keys they have, and use one that they share.
 #[derive(Debug)]
-pub(super) struct OwnKeys(Vec<OwnKey>);
+pub struct OwnKeys(Vec<OwnKey>);
 
 #[derive(Debug)]
 struct OwnKey {
@@ -129,19 +148,20 @@ struct OwnKey {
 }
 
 impl OwnKeys {
-    pub(super) fn new(provider: &CryptoProvider, cluster: &[ClusterKey], node: NodeId) -> Result<OwnKeys, Error> {
+    /// Derives the keys for this purpose.
+    pub fn new(provider: &CryptoProvider, cluster: &[ClusterKey], purpose: Purpose) -> Result<OwnKeys, Error> {
         let own = |key: &ClusterKey| {
-            let seed = key.derive(Purpose::Node(node));
+            let seed = key.derive(purpose);
             let private = PrivatePkcs8KeyDer::from([PRIVATE_KEY_PREFIX, seed.expose()].concat());
             let signer = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(private))?;
-            let public = CertificateDer::from(public_key(key, node)?);
+            let public = CertificateDer::from(public_key(key, purpose)?);
             Ok(OwnKey { fingerprint: key.fingerprint(), key: Arc::new(CertifiedKey::new(vec![public], signer)) })
         };
         cluster.iter().map(own).collect::<Result<_, _>>().map(OwnKeys)
     }
 
     /// The server name that a client sends. It lists the fingerprints of its cluster keys: `0123abcd-4567cdef.zonemq`.
-    pub(super) fn server_name(&self) -> Result<ServerName<'static>, Error> {
+    pub fn server_name(&self) -> Result<ServerName<'static>, Error> {
         let fingerprints: Vec<&str> = self.0.iter().map(|own| &*own.fingerprint).collect();
         let name = format!("{}.zonemq", fingerprints.join("-"));
         // This fails only with more than seven keys, which would make the name too long.
@@ -189,7 +209,7 @@ impl ResolvesClientCert for OwnKeys {
 /// The error that a peer has the key of this member instead of the expected one.
 #[derive(Debug, thiserror::Error)]
 #[error("n{0} answers at its address: the member list or DNS is out of date")]
-struct OtherNode(NodeId);
+struct OtherNode(u64);
 
 /// Accepts peers that prove to have the private key of an expected public key.
 #[derive(Debug)]
@@ -207,7 +227,7 @@ impl Peer {
     }
 
     fn check(&self, key: &CertificateDer<'_>) -> Result<(), Error> {
-        if self.expected.node_of(key.as_ref()).is_some() {
+        if self.expected.contains(key.as_ref()) {
             Ok(())
         } else if let Some(node) = self.members.node_of(key.as_ref()) {
             Err(CertificateError::Other(OtherError(Arc::new(OtherNode(node)))).into())
