@@ -1,4 +1,5 @@
-//! Limits the number of client connections with a semaphore, so that clients cannot use up the file descriptors.
+//! Limits the number of client connections with a semaphore, so that clients cannot use up the file descriptors or
+//! the memory.
 //!
 //! At the limit, further clients wait, and the accept loop raises a flag ([`ClientsWaiting`]). While the flag is up, open
 //! connections are closed after their next response or when they are idle, so that all clients get a turn. The response to
@@ -12,6 +13,9 @@ use hyper::header::HeaderName;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
+use crate::file_descriptors::FileDescriptors;
+use crate::memory_budget::MemoryBudget;
+
 /// The connection slots that a regional router leaves free at a node, for operators.
 pub const SPARE_CONNECTIONS: usize = 8;
 /// Minimum time between two log messages about the limit.
@@ -20,7 +24,11 @@ const LOG_INTERVAL: Duration = Duration::from_mins(1);
 /// Hands out one permit for each client connection. Owned by the task that accepts connections.
 pub struct ConnectionLimit {
     limit: usize,
+    /// Tells the operator what has set the limit.
+    cause: &'static str,
     free: Arc<Semaphore>,
+    /// A permit for each connection that may have a large request head.
+    pub(crate) large_heads: Arc<Semaphore>,
     clients_waiting: ClientsWaiting,
     logged_at: Option<Instant>,
 }
@@ -63,11 +71,30 @@ pub(crate) type ConnectionPermit = OwnedSemaphorePermit;
 pub(crate) struct ClientsWaiting(Arc<AtomicBool>);
 
 impl ConnectionLimit {
-    /// Allows this many connections at once.
-    pub fn new(limit: usize) -> ConnectionLimit {
+    /// The limit of a node whose process has this limit of open files, and this budget.
+    pub fn of_node(open_files: usize, budget: MemoryBudget) -> ConnectionLimit {
+        ConnectionLimit::new(|open_files| FileDescriptors::of(open_files).clients, open_files, budget)
+    }
+
+    /// Like [`Self::of_node`], for a regional router.
+    pub fn of_router(open_files: usize, budget: MemoryBudget) -> ConnectionLimit {
+        ConnectionLimit::new(FileDescriptors::clients_of_router, open_files, budget)
+    }
+
+    fn new(clients_with: impl Fn(usize) -> usize, open_files: usize, budget: MemoryBudget) -> ConnectionLimit {
+        let limit = clients_with(open_files).min(budget.connections());
+        let cause = if limit == clients_with(usize::MAX) {
+            "No setting raises the limit: let clients use more addresses of the cluster"
+        } else if limit == budget.connections() {
+            "The memory budget has set the limit"
+        } else {
+            "The hard limit of open files has set the limit"
+        };
         ConnectionLimit {
             limit,
+            cause,
             free: Arc::new(Semaphore::new(limit)),
+            large_heads: Arc::new(Semaphore::new(budget.large_heads())),
             clients_waiting: ClientsWaiting::default(),
             logged_at: None,
         }
@@ -93,8 +120,8 @@ impl ConnectionLimit {
             self.logged_at = Some(Instant::now());
             tracing::warn!(
                 limit = self.limit,
-                "the limit of client connections is reached: further clients wait for a free one. The limit depends \
-                 on the hard limit of open files"
+                "the limit of client connections is reached: further clients wait for a free one. {}",
+                self.cause
             );
         }
         self.clients_waiting.0.store(true, Ordering::Relaxed);
@@ -117,9 +144,25 @@ impl ClientsWaiting {
 mod tests {
     use super::*;
 
+    impl ConnectionLimit {
+        pub(crate) fn for_test(limit: usize) -> ConnectionLimit {
+            ConnectionLimit::new(|_| limit, 0, MemoryBudget::SMALLEST)
+        }
+    }
+
+    #[test]
+    fn the_log_names_what_has_set_the_limit() {
+        let large = MemoryBudget(8 << 30);
+        for of_server in [ConnectionLimit::of_node, ConnectionLimit::of_router] {
+            assert!(of_server(1 << 20, MemoryBudget::SMALLEST).cause.contains("memory budget"));
+            assert!(of_server(1_024, MemoryBudget::SMALLEST).cause.contains("open files"));
+            assert!(of_server(1 << 20, large).cause.contains("No setting"));
+        }
+    }
+
     #[tokio::test]
     async fn connections_are_asked_to_close_while_a_client_waits_at_the_limit() {
-        let mut connections = ConnectionLimit::new(1);
+        let mut connections = ConnectionLimit::for_test(1);
         let clients_waiting = connections.clients_waiting();
         let usage = connections.usage();
         assert_eq!((usage.open(), usage.limit()), (0, 1));

@@ -9,7 +9,7 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -53,6 +53,7 @@ pub struct ConnectionRequests {
     completed: AtomicU64,
     /// Whether other clients wait for a connection.
     clients_waiting: ClientsWaiting,
+    has_large_head: AtomicBool,
 }
 
 /// A guard that counts a request as in progress until it is dropped.
@@ -126,12 +127,26 @@ impl ConnectionRequests {
         self.begun.fetch_add(1, Relaxed);
         PendingResponse(self.clone())
     }
+
+    /// The number of requests so far, unless one of them is still open.
+    pub(crate) fn completed_if_idle(&self) -> Option<u64> {
+        let completed = self.completed.load(Relaxed);
+        (completed == self.begun.load(Relaxed)).then_some(completed)
+    }
+
+    /// Records that the next request has a large head, whose buffer only the end of the connection frees. Restarts the
+    /// timeouts, since the head may have waited for its memory.
+    pub(crate) fn note_large_head(self: &Arc<Self>) {
+        self.has_large_head.store(true, Relaxed);
+        drop(self.begin());
+    }
 }
 
 impl PendingResponse {
-    /// Whether to close the connection after this response, since another client waits.
-    pub(crate) fn closes_connection(&self) -> bool {
-        self.0.clients_waiting.should_close()
+    /// Whether to close the connection after this response: its head was large, or another client waits. The probe of a
+    /// router does not make room for other clients.
+    pub(crate) fn closes_connection(&self, is_probe: bool) -> bool {
+        self.0.has_large_head.load(Relaxed) || (!is_probe && self.0.clients_waiting.should_close())
     }
 
     /// Attaches this guard to a response body, so that the request counts as completed when the body is dropped.

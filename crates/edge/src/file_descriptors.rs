@@ -46,7 +46,7 @@ impl FileDescriptors {
 
     /// The limit of client connections of a regional router. Each needs a second descriptor for its connection to a node.
     /// The limit also stays a tenth below that of a node with as many open files, which leaves room for probes there.
-    pub fn clients_of_router(open_files: usize) -> usize {
+    pub(crate) fn clients_of_router(open_files: usize) -> usize {
         let node_clients = FileDescriptors::of(open_files).clients;
         (open_files.saturating_sub(RESERVED) / 2).min(node_clients - node_clients / 10).max(1)
     }

@@ -12,10 +12,12 @@ pub mod server;
 
 mod connection_memory;
 mod empty_continue;
+mod large_heads;
 pub mod protocols;
 pub mod request_body;
 
 pub mod early_close;
+pub mod router_tls;
 pub mod tls_acceptor;
 
 pub mod connection_timeouts;
@@ -28,9 +30,10 @@ mod peeked_stream;
 // Which requests are admitted.
 pub mod door;
 
+pub mod plain_http;
+
 pub mod local_request;
 pub mod origin_check;
-pub mod plain_http;
 
 // Building blocks.
 pub mod url_query;

@@ -17,6 +17,9 @@ pub const PEAK_PERCENT: u64 = 250;
 const MAX_BODIES_BYTES: u64 = 64 * MIB;
 /// The memory of a connection with a small open request, such as a receive that waits.
 const CONNECTION_BYTES: u64 = 32 << 10;
+/// The maximum size of a request line with its headers. The URL may contain a message and have 64 KiB; the rest is for the
+/// headers. Longer requests are rejected with status 431.
+pub(crate) const MAX_HEAD_BYTES: usize = 128 << 10;
 /// The part of the budget that connections cannot use, because the program and its smallest buffers need it.
 const NON_CONNECTION_BYTES: u64 = 60 * MIB;
 
@@ -69,8 +72,13 @@ impl MemoryBudget {
     }
 
     /// The limit of client connections.
-    pub fn connections(self) -> usize {
+    pub(crate) fn connections(self) -> usize {
         as_usize((self.share(1) - NON_CONNECTION_BYTES) / CONNECTION_BYTES)
+    }
+
+    /// The limit of connections whose request has a large head. These heads get as much memory as a node's request bodies.
+    pub(crate) fn large_heads(self) -> usize {
+        as_usize(self.bodies_bytes()) / MAX_HEAD_BYTES
     }
 
     /// The limit of open requests to HTTP endpoints. A published message usually has at most 256 KiB, and three copies.

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use axum::http::Extensions;
 use zonemq_queue::cluster::requester::Transport;
 
+use crate::local_request::RoutedFromNetwork;
+
 /// Callers that may use plain HTTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlainHttp {
@@ -32,9 +34,9 @@ pub struct TlsRequired;
 impl PlainHttp {
     /// Rejects an unencrypted request from another machine, unless plain HTTP is allowed from anywhere.
     pub(crate) fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
-        let is_allowed = self == PlainHttp::FromAnywhere
-            || caller.to_canonical().is_loopback()
-            || request.get() == Some(&Transport::Tls);
+        // Behind a router without a key, `caller` is the router, and not its client.
+        let is_here = || caller.to_canonical().is_loopback() && request.get::<RoutedFromNetwork>().is_none();
+        let is_allowed = self == PlainHttp::FromAnywhere || is_here() || request.get() == Some(&Transport::Tls);
         is_allowed.then_some(()).ok_or(TlsRequired)
     }
 }
@@ -50,7 +52,10 @@ mod tests {
         let plain = Extensions::new();
         let mut tls = Extensions::new();
         tls.insert(Transport::Tls);
+        let mut routed = Extensions::new();
+        routed.insert(RoutedFromNetwork);
         for (from, request, strict) in [
+            (here, &routed, Err(TlsRequired)),
             (here, &plain, Ok(())),
             (here, &tls, Ok(())),
             (elsewhere, &plain, Err(TlsRequired)),

@@ -26,11 +26,10 @@ use crate::connection_memory::LimitedStream;
 use crate::connection_timeouts::{HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
 use crate::early_close::{CloseGuard, CloseGuards, GuardedReader, StallDetector};
 use crate::empty_continue::{ContinuingStream, Expectation};
-use crate::protocols::{Accepted, Opened, Protocols};
+use crate::large_heads::HeadLimitedStream;
+use crate::memory_budget::MAX_HEAD_BYTES;
+use crate::protocols::{Accepted, Encryption, Opened, Protocols};
 
-/// The maximum size of a request line with its headers. The URL may contain a message and have 64 KiB; the rest is for the
-/// headers. Longer requests are rejected with status 431.
-const MAX_HEAD_BYTES: usize = 128 << 10;
 /// The pause after a failure to accept a connection.
 const ACCEPT_ERROR_PAUSE: Duration = Duration::from_millis(50);
 /// How long running requests may take to finish when the node stops.
@@ -83,8 +82,14 @@ pub async fn serve<L, A, F, B>(
                 let stream = LimitedStream::new(stream, usage.open(), responses.clone());
                 let stream = TimeoutStream::new(stream, connection_limit.clients_waiting());
                 let requests = stream.requests();
-                let accepted =
-                    Accepted { stream: Box::new(stream), requests: requests.clone(), usage: usage.clone(), permit };
+                let accepted = Accepted {
+                    stream: Box::new(stream),
+                    peer: caller,
+                    encryption: Encryption::None,
+                    requests: requests.clone(),
+                    usage: usage.clone(),
+                    permit,
+                };
                 // Boxed, so that the task stays small afterwards.
                 let opening = Box::pin(open(protocols.clone(), accepted, stopping.clone()));
                 let answer = answer.clone();
@@ -92,27 +97,30 @@ pub async fn serve<L, A, F, B>(
                 let watcher = graceful.watcher();
                 let admission = admission.clone();
                 let stalls = stalls.clone();
+                let large_heads = connection_limit.large_heads.clone();
                 tokio::spawn(async move {
-                    let Some((stream, transport, _permit)) = opening.await else {
+                    let Some((stream, encryption, _permit)) = opening.await else {
                         return;
                     };
                     let expectation = Expectation::default();
                     let guards = CloseGuards::default();
                     let reader = GuardedReader::new(guards.clone(), stalls);
+                    let stream = HeadLimitedStream::new(stream, requests.clone(), large_heads);
                     let stream = ContinuingStream::new(stream, reader, expectation.clone());
                     let service = service_fn(move |mut request: Request<Incoming>| {
                         expectation.note(&request);
-                        if transport == Transport::Tls {
-                            request.extensions_mut().insert(transport);
+                        if encryption != Encryption::None {
+                            request.extensions_mut().insert(Transport::Tls);
+                            request.extensions_mut().insert(encryption);
                         }
                         let pending = requests.begin();
                         let usage = usage.clone();
                         // `map` is used because an `async` block would be twice as large as its inner future, and thousands
                         // of waiting receives keep this future in memory.
                         answer(caller, request, guards.for_request()).map(move |mut answer| {
-                            if let Some(free) = answer.headers_mut().get_mut(&FREE_CONNECTIONS) {
-                                *free = (usage.limit() - usage.open()).into();
-                            } else if pending.closes_connection() {
+                            let free = answer.headers_mut().get_mut(&FREE_CONNECTIONS);
+                            let is_probe = free.map(|free| *free = (usage.limit() - usage.open()).into()).is_some();
+                            if pending.closes_connection(is_probe) {
                                 let close = HeaderValue::from_static("close");
                                 answer.headers_mut().insert(CONNECTION, close);
                             }
@@ -165,6 +173,7 @@ mod tests {
 
     use super::super::early_close::GRACE;
     use super::*;
+    use crate::memory_budget::MemoryBudget;
 
     const SECOND: Duration = Duration::from_secs(1);
 
@@ -216,6 +225,10 @@ mod tests {
 
     /// A server for one connection, which needs this time until its response begins, and again until it ends.
     fn server(takes: Duration) -> (mpsc::Sender<DuplexStream>, watch::Sender<bool>) {
+        server_for(1, takes)
+    }
+
+    fn server_for(clients: usize, takes: Duration) -> (mpsc::Sender<DuplexStream>, watch::Sender<bool>) {
         let (connect, connections) = mpsc::channel(1);
         let (stop, stopping) = watch::channel(false);
         let answer = move |_, request: Request<Incoming>, guard| async move {
@@ -229,7 +242,7 @@ mod tests {
             listener,
             Protocols::default(),
             answer,
-            ConnectionLimit::new(1),
+            ConnectionLimit::for_test(clients),
             BodyMemory::new(0),
             Ticks::start(),
             stopping,
@@ -344,7 +357,7 @@ mod tests {
             std::future::ready(Response::new(body))
         };
         let listener = InMemory(Mutex::new(connections));
-        let limit = ConnectionLimit::new(1);
+        let limit = ConnectionLimit::for_test(1);
         tokio::spawn(serve(listener, Protocols::default(), answer, limit, memory.clone(), Ticks::start(), stopping));
         let mut client = connect(&server).await;
         say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;
@@ -359,6 +372,39 @@ mod tests {
         say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;
         hear(&mut client).await;
         assert_eq!(closed_after(&mut client).await, IDLE_TIMEOUT);
+    }
+
+    fn request_with_url_of(bytes: usize) -> String {
+        format!("GET /{} HTTP/1.1\r\n\r\n", "x".repeat(bytes))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_is_closed_after_a_large_head_but_not_after_many_small_ones() {
+        let (mut client, _stop) = client(Duration::ZERO).await;
+        for bytes in [8_000, 8_000, 8_000, 60_000] {
+            say(&mut client, &request_with_url_of(bytes)).await;
+            hear(&mut client).await;
+        }
+        assert_eq!(closed_after(&mut client).await, Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn large_heads_take_turns_and_do_not_delay_small_ones() {
+        let at_once = MemoryBudget::SMALLEST.large_heads();
+        let (server, _stop) = server_for(100, SECOND);
+        let began = Instant::now();
+        let mut clients = Vec::new();
+        for bytes in std::iter::repeat_n(9_000, at_once + 1).chain([1]) {
+            clients.push(connect(&server).await);
+            say(clients.last_mut().unwrap(), &request_with_url_of(bytes)).await;
+        }
+        let seconds = clients.iter_mut().map(async |client| {
+            hear(client).await;
+            began.elapsed().as_secs()
+        });
+        let seconds = futures_util::future::join_all(seconds).await;
+        assert_eq!(seconds.iter().filter(|it| **it == 2).count(), at_once + 1, "{seconds:?}");
+        assert_eq!(seconds.last(), Some(&2));
     }
 
     /// Whether a response begins although the client has closed its side at once, while the server was `paused`.

@@ -4,11 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use rustls::ServerConfig;
-use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use zonemq_world::AnyStream;
 
-use crate::connection_timeouts::{ConnectionRequests, HEADER_TIMEOUT};
 use crate::tls::certificate::{ShownCertificate, cryptography};
 
 /// The first byte of a TLS connection. No HTTP request begins with it.
@@ -31,16 +29,10 @@ impl TlsServer {
         Ok(TlsServer { acceptor: TlsAcceptor::from(Arc::new(config)), certificate })
     }
 
-    /// Performs the handshake, which has the same timeout as a request header.
-    pub(crate) async fn accept(&self, stream: AnyStream, requests: &Arc<ConnectionRequests>) -> io::Result<AnyStream> {
-        let handshake = timeout(HEADER_TIMEOUT, async {
-            self.certificate.wait_until_set().await;
-            self.acceptor.accept(stream).await
-        });
-        let stream = handshake.await??;
-        // Count the handshake as a completed request, so that the idle timeout starts anew.
-        drop(requests.begin());
-        Ok(Box::new(stream))
+    /// Performs the handshake, as soon as there is a certificate.
+    pub(crate) async fn accept(&self, stream: AnyStream) -> io::Result<AnyStream> {
+        self.certificate.wait_until_set().await;
+        Ok(Box::new(self.acceptor.accept(stream).await?))
     }
 }
 

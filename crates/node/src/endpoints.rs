@@ -22,6 +22,7 @@ use zonemq_edge::door::RequestKind;
 use zonemq_edge::early_close::CloseGuard;
 use zonemq_edge::emulator::forwarding::{self, Forwarding};
 use zonemq_edge::own_paths::is_own_path;
+use zonemq_edge::protocols::Encryption;
 use zonemq_edge::refusal::{Refusal, shorten_error};
 use zonemq_edge::request_body::RequestBody;
 use zonemq_keys::RouterKey;
@@ -36,6 +37,7 @@ use crate::api::context::ApiContext;
 use crate::api::handler::{self, ApiResponse};
 use crate::contexts::Contexts;
 use crate::metrics::endpoint;
+use crate::routers::encryption::{RouterEncryption, Unencrypted};
 use crate::routers::leases::RouterLeases;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
@@ -48,6 +50,7 @@ pub(crate) struct Endpoints {
     own: TowerToHyperService<Router>,
     pub(crate) router_keys: Vec<RouterKey>,
     pub(crate) router_leases: Arc<RouterLeases>,
+    router_encryption: RouterEncryption,
 }
 
 /// The source of a request, and the lease and identity that a regional router has sent with it.
@@ -72,7 +75,14 @@ impl Endpoints {
         let own =
             TowerToHyperService::new(own_endpoints(node, console, &router_leases).layer(map_response(shorten_error)));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
-        Endpoints { router_keys: router_keys.collect(), node: node.api.clone(), own, router_leases }
+        let router_encryption = RouterEncryption::new(&node.api.config);
+        Endpoints { router_keys: router_keys.collect(), node: node.api.clone(), own, router_leases, router_encryption }
+    }
+
+    /// Rejects a router's connection on which others could read or change what it says about its callers.
+    pub(crate) fn check_router_connection(&self, peer: SocketAddr, encryption: Encryption) -> Result<(), Unencrypted> {
+        let rules = || self.node.dispatcher.groups.cluster().read(|it| it.cluster().rules);
+        self.router_encryption.check(peer, encryption, rules)
     }
 
     /// Responds to a request on an HTTP connection. `peer` is its other end, which may be a regional router.
@@ -89,6 +99,13 @@ impl Endpoints {
             Err(error) => return future::Either::Left(future::ready(forbidden(&error))),
         };
         let routed = request.extensions().get::<Routed>();
+        if routed.is_some()
+            && !keys.is_empty()
+            && let Err(error) =
+                self.check_router_connection(peer, request.extensions().get().copied().unwrap_or_default())
+        {
+            return future::Either::Left(future::ready(forbidden(&error)));
+        }
         let grant = routed.and_then(|it| it.grant);
         let origin = Origin {
             caller,

@@ -19,6 +19,7 @@ use zonemq_edge::body_memory::BodyMemory;
 use zonemq_edge::connection_limit::ConnectionLimit;
 use zonemq_edge::file_descriptors::FileDescriptors;
 use zonemq_edge::protocols::{Accepted, Protocols};
+use zonemq_edge::router_tls::RouterTls;
 use zonemq_edge::server;
 use zonemq_edge::tls_acceptor::TlsServer;
 use zonemq_raft::{
@@ -65,6 +66,7 @@ use crate::routing::reports::Reports;
 use crate::routing::route::Absence;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::slow_zones::{leaders, measurements};
+use crate::unreachable_leader;
 use crate::space::disk::DiskMonitor;
 use crate::space::slowdown::Slowdown;
 use crate::startup::Startup;
@@ -154,10 +156,11 @@ impl Node {
         let shown = config.tls.certificate();
         let mut metrics = Metrics::new(&config, shown.as_ref(), now);
         let file_descriptors = FileDescriptors::of(config.open_files);
-        let limit = ConnectionLimit::new(file_descriptors.clients.min(config.memory_budget.connections()));
+        let limit = ConnectionLimit::of_node(config.open_files, config.memory_budget);
         let connections = limit.usage();
         let tls = shown.clone().map(TlsServer::new).transpose();
         let tls = tls.map_err(StartError::Tls)?;
+        let router_tls = RouterTls::new(&config.cluster_keys).map_err(StartError::Tls)?;
         let (stop, stopping) = watch::channel(false);
         let (startup, gate) = Startup::begin();
         let answer = move |caller, request, guard| gate.answer(caller, request, guard);
@@ -167,7 +170,7 @@ impl Node {
         let responses = BodyMemory::new(config.memory_budget.bodies_bytes());
         serving.spawn(server::serve(
             api,
-            Protocols { tls, links: to_links },
+            Protocols { tls, router_tls, links: to_links },
             answer,
             limit,
             responses.clone(),
@@ -277,6 +280,7 @@ impl Node {
         cluster_tasks::start(&node, settled, &mut background);
         background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
         background.spawn(leaders::run(node.slow_zones.clone(), wal.stats()));
+        background.spawn(unreachable_leader::run(dispatcher.clone()));
         group_tasks::start(&world, &dispatcher, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;

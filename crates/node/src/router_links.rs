@@ -64,6 +64,7 @@ async fn serve_one(
     mut accepted: Accepted,
     stopping: watch::Receiver<bool>,
 ) -> io::Result<!> {
+    endpoints.check_router_connection(accepted.peer, accepted.encryption).map_err(io::Error::other)?;
     let challenge = endpoints.node.world.random().next_u128();
     handshake::verify(&mut accepted.stream, &endpoints.router_keys, challenge).await?;
     // The timeout for a request header has limited the handshake, and ends here.

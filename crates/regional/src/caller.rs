@@ -9,7 +9,8 @@
 //! The first three fields are the client's address, the client's transport, and the router's port to which the client
 //! has connected. The next three are a grant that renews the router's lease (see `node/src/routers/leases.rs`). The
 //! four after that are the [`RequestIdentity`], with which nodes recognise a request that the router sends to several
-//! of them. The HMAC covers all other fields.
+//! of them. The HMAC covers all other fields, but not the request. So the header must stay secret, and a node takes it from
+//! another machine only on an encrypted connection (see `node/src/routers/encryption.rs`).
 //!
 //! The header's name begins with `x-forwarded-`, which marks a request as proxied. Therefore even a node that cannot
 //! verify the header, because it has no cluster key, never mistakes the router for a local client.
@@ -147,8 +148,8 @@ pub fn restore<B>(request: &mut Request<B>, peer: SocketAddr, keys: &[RouterKey]
         request.extensions_mut().insert(Routed { peer, grant: caller.grant, identity: caller.identity });
     }
     if keys.is_empty() {
-        // Marking a caller as remote only takes permissions away, so it needs no signature.
-        caller.inspect(|it| it.mark_if_remote(request));
+        // Marking a caller as remote only takes permissions away, so it needs no signature. A probe has no caller.
+        caller.filter(|it| !it.address.ip().is_unspecified()).inspect(|it| it.mark_if_remote(request));
         return Ok(peer);
     }
     let caller = caller.ok_or(UnknownRouter)?;

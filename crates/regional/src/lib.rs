@@ -20,6 +20,7 @@ mod monitor;
 mod cluster_choice;
 mod upstream;
 
+mod dialer;
 mod ranking;
 mod standby;
 
@@ -31,5 +32,6 @@ pub mod caller;
 mod response_memory;
 mod traffic;
 
+pub use dialer::NodeEncryption;
 pub use router::{RegionalRouter, RouterConfig, StartError};
 pub use traffic::{Exchange, Traffic};

@@ -25,6 +25,7 @@ use zonemq_world::{Address, AnyWorld, Random, Ticks, World};
 
 use crate::caller::Caller;
 use crate::cluster_choice::ClusterChoice;
+use crate::dialer::{DialError, Dialer};
 use crate::link::handshake;
 use crate::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
 use crate::ranking::{Observation, Ranking, Reach};
@@ -64,6 +65,7 @@ pub(crate) struct Choice {
 /// The task that keeps a [`Choice`] up to date.
 pub(crate) struct Monitor {
     pub(crate) world: AnyWorld,
+    pub(crate) dialer: Dialer,
     /// The configured addresses. They are always probed, since all members that the router has learned of may go away.
     pub(crate) configured_nodes: Vec<Address>,
     pub(crate) keys: Arc<[RouterKey]>,
@@ -93,11 +95,8 @@ impl Monitor {
             ranking.retain(|node| wanted.contains(node));
             for address in wanted {
                 nodes.entry(address.clone()).or_insert_with(|| {
-                    let node = Arc::new(Upstream::new(
-                        self.world.network().clone(),
-                        address.clone(),
-                        self.world.random().next_u64(),
-                    ));
+                    let node =
+                        Arc::new(Upstream::new(self.dialer.clone(), address.clone(), self.world.random().next_u64()));
                     let keys = self.keys.clone();
                     let standby = self.standby.clone();
                     let probing = keep_probing(node.clone(), keys, standby, ticks, observation_sender.clone());
@@ -193,16 +192,42 @@ async fn keep_probing(
     }
 }
 
-/// Requests a node's report. The keys are tried in order each time, since the node may have restarted with other keys.
+/// Requests a node's report, on the connection of the last probe if that has succeeded. For a new connection, the allowed
+/// transports are tried in order while the node refuses them. The error is that of the preferred one.
 async fn probe(
     node: &Upstream,
-    cached_connection: &mut Option<Connection>,
+    cached_connection: &mut Option<(Transport, Connection)>,
+    keys: &[RouterKey],
+) -> Result<(Report, Probed), Observation> {
+    cached_connection.take_if(|(_, connection)| !connection.is_open());
+    let (cached_transport, mut connection) = cached_connection.take().unzip();
+    let transports = cached_transport.as_ref().map_or(node.transports(), std::slice::from_ref);
+    let mut refusal = None;
+    for &transport in transports {
+        match probe_over(node, transport, &mut connection, keys).await {
+            Ok(probed) => {
+                *cached_connection = connection.map(|it| (transport, it));
+                return Ok(probed);
+            }
+            Err(Observation::Refused(why)) => refusal.get_or_insert(why),
+            Err(silent) => return Err(silent),
+        };
+        connection = None;
+    }
+    Err(Observation::Refused(refusal.unwrap_or_default()))
+}
+
+/// Probes over one transport. The keys are tried in order each time, since the node may have restarted with other keys.
+async fn probe_over(
+    node: &Upstream,
+    transport: Transport,
+    connection: &mut Option<Connection>,
     keys: &[RouterKey],
 ) -> Result<(Report, Probed), Observation> {
     let mut key = 0;
     loop {
         let began = Instant::now();
-        let (report, headers): (Report, _) = match get(node, cached_connection, keys.get(key), REPORT_PATH).await {
+        let (report, headers): (Report, _) = match get(node, transport, connection, keys.get(key), REPORT_PATH).await {
             Err(Observation::Refused(_)) if key + 1 < keys.len() => {
                 key += 1;
                 continue;
@@ -211,6 +236,7 @@ async fn probe(
         };
         let probed = Probed {
             key,
+            transport: Some(transport),
             clock: report.clock_millis.map(RemoteClock::new),
             round_trip: began.elapsed(),
             accepts_link: report.accepts.link == Some(handshake::VERSION),
@@ -224,6 +250,7 @@ async fn probe(
 /// Afterwards, `cached_connection` has the connection if it can be used again.
 async fn get<T: DeserializeOwned>(
     node: &Upstream,
+    transport: Transport,
     cached_connection: &mut Option<Connection>,
     key: Option<&RouterKey>,
     path: &str,
@@ -243,7 +270,10 @@ async fn get<T: DeserializeOwned>(
     cached_connection.take_if(|connection| !connection.is_open());
     let mut connection = match cached_connection.take() {
         Some(connection) => connection,
-        None => node.connect().await.map_err(Observation::Silent)?,
+        None => node.connect(transport).await.map_err(|error| match error {
+            DialError::Handshake(_) => Observation::Refused(error.to_string()),
+            DialError::Unreachable(_) | DialError::TimedOut => Observation::Silent(error.to_string()),
+        })?,
     };
     let response = connection.send(request).await;
     let (head, body) = response.map_err(Observation::Silent)?.into_parts();
@@ -273,7 +303,7 @@ pub(crate) async fn fetch_certificate(
         if let Some(node) = first {
             let mut connection = None;
             let key = keys.get(node.key()).map(RouterKey::new);
-            let asking = get(&node, &mut connection, key.as_ref(), &path);
+            let asking = get(&node, node.transport(), &mut connection, key.as_ref(), &path);
             let sealed: Result<(SealedCertificate, _), _> = tokio::select! {
                 sealed = asking => sealed,
                 () = node.until_left(Reach::Majority) => Err(Observation::Silent(String::new())),

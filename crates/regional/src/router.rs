@@ -12,13 +12,13 @@ use zonemq_edge::connection_limit::ConnectionLimit;
 use zonemq_edge::door::Door;
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_edge::emulator::connections::EmulatorConnections;
-use zonemq_edge::file_descriptors::FileDescriptors;
 use zonemq_edge::listener::{ListenError, LocalhostListener, listen};
 use zonemq_edge::memory_budget::MemoryBudget;
 use zonemq_edge::origin_check::OriginCheck;
 use zonemq_edge::plain_http::PlainHttp;
 use zonemq_edge::protocols::Protocols;
 use zonemq_edge::request_body::RequestBodies;
+use zonemq_edge::router_tls::RouterTls;
 use zonemq_edge::server;
 use zonemq_edge::tls::certificate::ShownCertificate;
 use zonemq_edge::tls_acceptor::TlsServer;
@@ -26,6 +26,7 @@ use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_world::{Address, AnyWorld, Listener, Ticks, World};
 
 use crate::attempt::Nodes;
+use crate::dialer::{Dialer, NodeEncryption};
 use crate::forwarder::Forwarder;
 use crate::monitor::{Choice, Monitor, fetch_certificate};
 use crate::repeats::Sessions;
@@ -42,6 +43,8 @@ pub struct RouterConfig {
     pub nodes: Vec<Address>,
     /// The cluster keys, if the cluster has any. For each node, the router signs with the first key that the node accepts.
     pub keys: Vec<ClusterKey>,
+    /// Whether the connections to nodes on other machines are encrypted with these keys.
+    pub encryption: NodeEncryption,
     /// Host names for the router's certificate, besides its IP address.
     pub host_names: Vec<String>,
     /// Whether the router also serves TLS, with a certificate from the cluster's own authority. This needs a cluster key.
@@ -66,8 +69,8 @@ pub enum StartError {
     /// The address is in use, or does not belong to this machine.
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// TLS for clients cannot be set up.
-    #[error("TLS for clients cannot be set up: {0}")]
+    /// TLS for clients or nodes cannot be set up.
+    #[error("TLS cannot be set up: {0}")]
     Tls(rustls::Error),
 }
 
@@ -95,8 +98,10 @@ impl RegionalRouter {
         let keys: Arc<[_]> = config.keys.iter().map(RouterKey::new).collect();
         let standby = Arc::<Standby>::default();
         let ticks = Ticks::start();
+        let tls = RouterTls::new(&config.keys).map_err(StartError::Tls)?;
         let monitor = Monitor {
             world: world.clone(),
+            dialer: Dialer { network: world.network().clone(), tls, encryption: config.encryption },
             configured_nodes: config.nodes,
             keys: keys.clone(),
             choice: publish,
@@ -135,13 +140,12 @@ impl RegionalRouter {
             }),
         });
         let answer = move |caller, request, guard| forwarder.clone().answer(caller, request, guard);
-        let clients = FileDescriptors::clients_of_router(config.open_files);
-        let limit = ConnectionLimit::new(clients.min(config.memory_budget.connections()));
+        let limit = ConnectionLimit::of_router(config.open_files, config.memory_budget);
         let (stop, stopping) = watch::channel(false);
         let mut serving = JoinSet::new();
         serving.spawn(server::serve(
             listener,
-            Protocols { tls, links: None },
+            Protocols { tls, ..Protocols::default() },
             answer,
             limit,
             responses,

@@ -11,14 +11,15 @@ use tokio::time::{Instant, timeout};
 use zonemq_edge::client::Connection;
 use zonemq_edge::connection_limit::SPARE_CONNECTIONS;
 use zonemq_keys::RouterKey;
+use zonemq_queue::cluster::requester::Transport;
 use zonemq_requests::{Grant, RemoteClock};
-use zonemq_world::{Address, AnyNetwork, AnyStream, Network, millis};
+use zonemq_world::{Address, AnyStream, millis};
 
 use crate::caller::RouterGrant;
+use crate::dialer::{CONNECT_TIMEOUT, DialError, Dialer};
 use crate::link::client::Link;
 use crate::ranking::Reach;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an idle connection is kept. This is shorter than a node keeps it, because a request that was sent just as
 /// the node closed the connection would fail.
 const MAX_IDLE: Duration = Duration::from_secs(5);
@@ -29,7 +30,7 @@ type Idle = Vec<(Instant, Connection)>;
 
 pub(crate) struct Upstream {
     pub(crate) address: Address,
-    network: AnyNetwork,
+    dialer: Dialer,
     idle: Mutex<Idle>,
     /// The open link, if there is one.
     link: Mutex<Option<Arc<Link>>>,
@@ -47,6 +48,8 @@ pub(crate) struct Upstream {
 pub(crate) struct Probed {
     /// The index of the router's key that the node has accepted.
     pub(crate) key: usize,
+    /// The transport that the node has accepted.
+    pub(crate) transport: Option<Transport>,
     pub(crate) clock: Option<RemoteClock>,
     pub(crate) round_trip: Duration,
     pub(crate) accepts_link: bool,
@@ -55,10 +58,10 @@ pub(crate) struct Probed {
 }
 
 impl Upstream {
-    pub(crate) fn new(network: AnyNetwork, address: Address, first_lease: u64) -> Upstream {
+    pub(crate) fn new(dialer: Dialer, address: Address, first_lease: u64) -> Upstream {
         Upstream {
             address,
-            network,
+            dialer,
             idle: Mutex::default(),
             link: Mutex::default(),
             accepts_link: Notify::new(),
@@ -134,7 +137,7 @@ impl Upstream {
                 continue;
             };
             let serving = async {
-                let opening = async { Link::open(self.dial().await?, key).await };
+                let opening = Link::open(self.dial(self.transport()).await.map_err(io::Error::other)?, key);
                 let (link, driver) = timeout(CONNECT_TIMEOUT, opening).await??;
                 *self.link.lock() = Some(link);
                 io::Result::<()>::Err(driver.run().await)
@@ -156,20 +159,29 @@ impl Upstream {
                 return Ok(connection);
             }
         }
-        Box::pin(self.connect()).await
+        Box::pin(self.connect(self.transport())).await.map_err(|error| error.to_string())
     }
 
-    pub(crate) async fn connect(&self) -> Result<Connection, String> {
-        Connection::open(self.dial().await.map_err(|error| error.to_string())?).await
+    /// The transports that may be used for this node, the preferred one first.
+    pub(crate) fn transports(&self) -> &'static [Transport] {
+        self.dialer.transports(&self.address)
     }
 
-    async fn dial(&self) -> io::Result<AnyStream> {
+    /// The transport of the last successful probe, or else the preferred one.
+    pub(crate) fn transport(&self) -> Transport {
+        self.probed.lock().transport.unwrap_or(self.transports()[0])
+    }
+
+    pub(crate) async fn connect(&self, transport: Transport) -> Result<Connection, DialError> {
+        let opened = Connection::open(self.dial(transport).await?).await;
+        opened.map_err(|why| DialError::Unreachable(io::Error::other(why)))
+    }
+
+    async fn dial(&self, transport: Transport) -> Result<AnyStream, DialError> {
         if let Some(free) = &mut self.probed.lock().free_connections {
             *free = free.saturating_sub(1);
         }
-        let connecting = self.network.connect_abortive(&self.address);
-        let connected = timeout(CONNECT_TIMEOUT, connecting).await;
-        connected.map_err(|_| io::Error::other("no connection in time"))?
+        self.dialer.dial(&self.address, transport).await
     }
 
     /// Avoids the node until its next probe, since it has refused a call.

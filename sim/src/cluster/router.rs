@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use zonemq_edge::memory_budget::MemoryBudget;
-use zonemq_regional::{RegionalRouter, RouterConfig};
+use zonemq_regional::{NodeEncryption, RegionalRouter, RouterConfig};
 use zonemq_scenario::ClientAddress;
 use zonemq_world::AnyWorld;
 
@@ -37,6 +37,7 @@ impl Cluster {
                 address,
                 nodes: nodes.iter().map(|it| (*it).into()).collect(),
                 keys: vec![signatures::cluster_key()],
+                encryption: NodeEncryption::Off,
                 host_names: Vec::new(),
                 tls: false,
                 open_files: 1 << 16,

@@ -6,12 +6,11 @@ use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::{Instant, sleep};
 use tokio_rustls::{TlsConnector, client};
-use zonemq_queue::cluster::requester::Transport;
 
 use super::*;
-use crate::connection_limit::{ClientsWaiting, ConnectionLimit};
-use crate::connection_timeouts::{IDLE_TIMEOUT, TimeoutStream};
-use crate::protocols::{Accepted, Protocols};
+use crate::connection_limit::ClientsWaiting;
+use crate::connection_timeouts::{HEADER_TIMEOUT, IDLE_TIMEOUT, TimeoutStream};
+use crate::protocols::{Accepted, Encryption, Protocols};
 use crate::tls::certificate_authority::{Authority, subject_alt_name};
 
 const CLUSTER: &str = "a cluster";
@@ -28,17 +27,14 @@ fn port(authority: &Authority, names: &[&str]) -> TlsServer {
 }
 
 /// A new connection to this port, and its other end.
-fn connect(port: &TlsServer) -> (DuplexStream, impl Future<Output = io::Result<(AnyStream, Transport)>>) {
+fn connect(port: &TlsServer) -> (DuplexStream, impl Future<Output = io::Result<(AnyStream, Encryption)>>) {
     let (here, there) = duplex(1 << 16);
     let port = port.clone();
     let accepted = async move {
         let stream = TimeoutStream::new(there, ClientsWaiting::default());
         let requests = stream.requests();
-        let accepted =
-            Accepted { stream: Box::new(stream), requests, usage: ConnectionLimit::new(1).usage(), permit: None };
-        let tls = Some(port);
-        let links = None;
-        let opened = Protocols { tls, links }.open(accepted).await?;
+        let protocols = Protocols { tls: Some(port), ..Protocols::default() };
+        let opened = protocols.open(Accepted::for_test(Box::new(stream), requests)).await?;
         let (stream, transport, _) = opened.expect("it is no link");
         Ok((stream, transport))
     };
@@ -93,14 +89,14 @@ async fn the_first_byte_distinguishes_tls_from_plain_http() {
     let (mut heard, transport) = accepted.await.expect("a client");
     let mut received = [0; 5];
     heard.read_exact(&mut received).await.expect("all of it");
-    assert_eq!((&received, transport), (b"GET /", Transport::Plain));
+    assert_eq!((&received, transport), (b"GET /", Encryption::None));
 
     let (client, accepted) = connect(&port);
     let (greeted, accepted) = tokio::join!(greet(client, &authority, "localhost"), accepted);
     let (mut heard, transport) = accepted.expect("a client");
     greeted.expect("greeted").write_all(b"GET /").await.expect("written");
     heard.read_exact(&mut received).await.expect("all of it");
-    assert_eq!((&received, transport), (b"GET /", Transport::Tls));
+    assert_eq!((&received, transport), (b"GET /", Encryption::Certificate));
 }
 
 #[tokio::test(start_paused = true)]

@@ -21,9 +21,9 @@ fn claim(challenge: u128) -> String {
 
 /// Performs the router's side of the handshake.
 pub(super) async fn prove(stream: &mut impl Stream, key: &RouterKey) -> io::Result<()> {
-    stream.write_all(&PREFACE).await?;
+    send(stream, &PREFACE).await?;
     let signature = key.sign(&claim(stream.read_u128().await?));
-    stream.write_all(signature.as_bytes()).await?;
+    send(stream, signature.as_bytes()).await?;
     stream.read_u8().await.map(drop)
 }
 
@@ -32,7 +32,7 @@ pub async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challenge: u12
     if stream.read_u16().await?.to_be_bytes() != PREFACE {
         return Err(io::Error::other("it has another version"));
     }
-    stream.write_u128(challenge).await?;
+    send(stream, &challenge.to_be_bytes()).await?;
     let mut signature = [0; 64];
     stream.read_exact(&mut signature).await?;
     let claim = claim(challenge);
@@ -40,7 +40,12 @@ pub async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challenge: u12
     if !keys.iter().any(|key| key.has_signed(&claim, &signature)) {
         return Err(io::Error::other("it is not signed with the cluster key"));
     }
-    stream.write_u8(VERSION).await
+    send(stream, &[VERSION]).await
+}
+
+async fn send(stream: &mut impl Stream, bytes: &[u8]) -> io::Result<()> {
+    stream.write_all(bytes).await?;
+    stream.flush().await
 }
 
 #[cfg(test)]

@@ -50,7 +50,8 @@ impl Unwritten {
             }
         }
         self.bytes.shrink_to(KEPT_BYTES);
-        Poll::Ready(Ok(()))
+        // An encrypted stream keeps the bytes that its socket has not taken, until it is flushed.
+        self.stream.as_mut().map_or(Poll::Ready(Ok(())), |stream| Pin::new(stream).poll_flush(context))
     }
 }
 
@@ -70,7 +71,6 @@ impl Outbox {
         if unwritten.stream.is_none() {
             return;
         } else if unwritten.bytes.is_empty() {
-            debug_assert!(!unwritten.is_blocked, "the task of the link waits for the stream only with unwritten bytes");
             self.filled.notify_one();
         }
         frame::put(&mut unwritten.bytes, kind, call, fill);
@@ -133,8 +133,9 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn frames_arrive_whole_and_in_order_through_a_stream_that_blocks() {
+    async fn frames_arrive_whole_and_in_order_through_a_stream_that_blocks_and_buffers() {
         let (here, there) = tokio::io::duplex(100);
+        let here = tokio::io::BufWriter::with_capacity(2_000, here);
         let outbox = Outbox::new(tokio::io::split(Box::new(here) as AnyStream).1);
         let sending = async {
             for call in 0..1_000_u64 {

@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use zonemq_regional::{RegionalRouter, RouterConfig, Traffic};
+use zonemq_regional::{NodeEncryption, RegionalRouter, RouterConfig, Traffic};
 use zonemq_world::AnyWorld;
 
 use crate::failure::Failure;
@@ -147,6 +147,7 @@ pub(crate) async fn start_here(
         address: listen_address(cluster, port),
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
         keys: vec![key],
+        encryption: NodeEncryption::Required,
         host_names: Vec::new(),
         tls: cluster.service.has_tls(),
         open_files: open_files::raise_limit()?,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 use tracing::info;
-use zonemq_regional::{RegionalRouter, RouterConfig};
+use zonemq_regional::{NodeEncryption, RegionalRouter, RouterConfig};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, AnyWorld};
 
@@ -26,7 +26,8 @@ use crate::terminal::stop_signal::StopSignal;
 #[derive(Args, Debug)]
 #[command(
     mut_args(hidden),
-    after_help = "It talks to the nodes over plain HTTP, so run it on their machine or in their private network."
+    after_help = "Without --cluster-key, it cannot encrypt its connections to the nodes, so run it on their machine or in their \
+                  private network."
 )]
 pub(crate) struct RouterArgs {
     /// Address for clients of a node, for example `10.0.0.1:9324`. Name one in each zone: the router learns of the
@@ -36,8 +37,8 @@ pub(crate) struct RouterArgs {
     /// Address on which to listen for clients
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:9879", env = "ZONEMQ_LISTEN")]
     listen: SocketAddr,
-    /// File with the cluster key, if the nodes have one. With it, they judge each caller as if there were no router.
-    /// While the key is replaced, name both files: `new.key,cluster.key`
+    /// File with the cluster key, if the nodes have one. With it, connections to other machines are encrypted, and
+    /// nodes judge each caller as if there were no router. While the key is replaced, name both files: `new.key,cluster.key`
     #[arg(long, value_name = "FILE", env = "ZONEMQ_CLUSTER_KEY")]
     cluster_key: Option<PathBuf>,
     /// Accept TLS too, with a certificate from nodes that have --tls auto
@@ -73,6 +74,8 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     log::start(args.log_format, None, false);
     let keys = args.cluster_key.as_deref().map(key_file::read_available);
     let keys = keys.transpose()?.unwrap_or_default();
+    let files = args.cluster_key.as_deref().map_or_default(key_file::files_in);
+    let accepts_no_key = files.iter().any(|file| file == Path::new(key_file::NONE));
     let tls = args.tls == Some(Tls::Auto);
     if tls && keys.is_empty() {
         return Err(Failure::usage(
@@ -87,6 +90,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
         address: args.listen,
         nodes: args.nodes,
         keys,
+        encryption: if accepts_no_key { NodeEncryption::Preferred } else { NodeEncryption::Required },
         host_names: args.host_names,
         tls,
         open_files: open_files::raise_limit()?,
