@@ -118,6 +118,72 @@ def test_a_small_server_outlasts_slow_readers_and_large_senders(up, server, mebi
         assert int(stored) == statuses[queue, 200] > 0
 
 
+@pytest.mark.parametrize("server", ["node", "router"])
+def test_a_small_server_outlasts_clients_with_messages_in_their_urls(up, server):
+    cluster = up("--zones=a", prefix=limited(SMALLEST_MIB) if server == "node" else ())
+    node = cluster.nodes[0]["endpoint"]
+    path = urlsplit(client(node).create_queue(QueueName="q")["QueueUrl"]).path
+    request = f"POST {path}?Action=SendMessage&MessageBody={'x' * 60_000} HTTP/1.1\r\n"
+    request = f"{request}Host: localhost\r\n\r\n".encode()
+    serving = limited_router(cluster, SMALLEST_MIB) if server == "router" else None
+    with serving or contextlib.nullcontext(node) as endpoint, contextlib.ExitStack() as kept:
+        address = urlsplit(endpoint)
+
+        def send(_):
+            connection = socket.create_connection((address.hostname, address.port), timeout=60)
+            kept.enter_context(connection).sendall(request)
+            with http.client.HTTPResponse(connection) as response:
+                response.begin()
+                response.read()
+                return response.status
+
+        with concurrent.futures.ThreadPoolExecutor(100) as pool:
+            assert collections.Counter(pool.map(send, range(900))) == {200: 900}
+
+
+def test_functions_with_large_batches_take_turns_in_a_small_server(tmp_path):
+    names, delivered, calls = [f"q{it}" for it in range(20)], [], threading.Semaphore(0)
+    is_open = threading.Event()
+
+    class Function(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            records = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["Records"]
+            # No batch ends before all queues are full.
+            is_open.wait()
+            self.send_response(200)
+            self.end_headers()
+            for record in records:
+                delivered.append(record["attributes"]["ApproximateReceiveCount"])
+                calls.release()
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function) as function:
+        threading.Thread(target=function.serve_forever, daemon=True).start()
+        url = f"http://127.0.0.1:{function.server_port}/"
+        tables = [
+            f"[queues.{it}]\nattributes = {{ VisibilityTimeout = 300 }}\n"
+            f'[functions.{it}]\nurl = "{url}"\nqueue = "{it}"\n'
+            for it in names
+        ]
+        (tmp_path / "queues.toml").write_text("".join(tables))
+        words = [*DIES_WITH_PARENT, *limited(SMALLEST_MIB), PROGRAM, "test", "--port=0", "--json"]
+        words.append(f"--queues={tmp_path / 'queues.toml'}")
+        with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+            try:
+                sqs = client(json.loads(server.stdout.readline())["endpoint"])
+                for name in names:
+                    queue = sqs.get_queue_url(QueueName=name)["QueueUrl"]
+                    for _ in range(10):
+                        sqs.send_message(QueueUrl=queue, MessageBody="x" * 250_000)
+                is_open.set()
+                assert all(calls.acquire(timeout=60) for _ in range(10 * len(names)))
+                assert server.poll() is None
+            finally:
+                is_open.set()
+                server.terminate()
+        function.shutdown()
+    assert set(delivered) == {"1"}, "no message is received before its function has memory"
+
+
 def test_a_response_beyond_the_memory_of_the_router_arrives_whole(up):
     cluster = up("--zones=a")
     sqs = client(cluster.regional)

@@ -141,7 +141,8 @@ impl Delivery {
     }
 
     /// Keeps messages hidden until the function answers, so that their receive count does not grow. Returns the
-    /// messages whose receipt handles are still valid then, or none if the trigger stops.
+    /// messages whose receipt handles are still valid then. Gives the messages back to their queue if the trigger stops,
+    /// or if other functions wait for their memory.
     async fn hold(&self, queue: &Description, mut records: Vec<Record>) -> Vec<Record> {
         let mut renewal = Instant::now();
         while !records.is_empty() {
@@ -149,7 +150,7 @@ impl Delivery {
                 records = self.queue.hide(queue, &records, HOLD_TIMEOUT).await.unwrap_or_default();
                 renewal = Instant::now() + HOLD_TIMEOUT / 3;
             }
-            if self.is_stopped() {
+            if self.is_stopped() || self.function.memory.is_awaited() {
                 // If this fails, the messages return after `HOLD_TIMEOUT`.
                 let _ = self.queue.hide(queue, &records, Duration::ZERO).await;
                 break;
@@ -251,6 +252,11 @@ impl Delivery {
     pub(crate) async fn notify(&self, notice: Notice) {
         // Deliveries continue even if the receiver of notices is gone.
         let _ = self.notices.send(notice).await;
+    }
+
+    pub(crate) async fn until_stopped(&self) {
+        // An error means that the sender is gone, which stops the trigger too.
+        let _ = self.stop.clone().wait_for(|it| *it).await;
     }
 
     pub(crate) fn is_stopped(&self) -> bool {

@@ -6,14 +6,15 @@ use std::sync::atomic::AtomicBool;
 
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::delivery::{Delivery, Totals};
 use crate::event::{self, Record};
 use crate::function::Function;
-use crate::mapping::{Mapping, SettingError, Source};
+use crate::mapping::{Mapping, SQS_BATCH, SettingError, Source};
+use crate::memory::{HeldBatch, Share};
 use crate::notice::Notice;
-use crate::queue::{Description, Queue, Service, SqsError};
+use crate::queue::{Description, Queue, RETRY_PAUSE, Service, SqsError};
 
 /// Why a trigger cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -83,20 +84,20 @@ impl Trigger {
         let mut calls = JoinSet::new();
         let mut totals = Totals::default();
         let mut last_error = None;
+        let memory = delivery.function.memory.share(delivery.mapping.batching().size.min(SQS_BATCH));
         while !delivery.is_stopped() {
-            let memory = &delivery.function.memory;
-            if calls.len() >= delivery.mapping.concurrency || (memory.is_full() && !calls.is_empty()) {
+            if calls.len() >= delivery.mapping.concurrency {
                 totals += calls.join_next().await.and_then(Result::ok).unwrap_or_default();
                 continue;
             }
-            let batch = next_batch(&delivery, &mut description).await;
+            let mut held = memory.begin_batch();
+            let batch = next_batch(&delivery, &mut description, &memory, &mut held).await;
             last_error = batch.as_ref().err().cloned();
             match batch {
                 Ok(records) if records.is_empty() => delivery.note_progress().await,
                 Ok(records) => {
                     let delivery = delivery.clone();
                     let description = description.clone();
-                    let held = memory.hold(&records);
                     calls.spawn(async move {
                         let _held = held;
                         delivery.deliver(&description, records).await
@@ -116,43 +117,84 @@ impl Trigger {
     }
 }
 
-/// Receives until the batch is full, its window has ended, or its event is too large. The error is the reason for a pause.
-async fn next_batch(delivery: &Delivery, queue: &mut Arc<Description>) -> Result<Vec<Record>, String> {
+/// Receives until the batch is full, its window has ended, its event is too large, or the memory is used up. `held` counts
+/// the batch. The error is the reason for a pause.
+async fn next_batch(
+    delivery: &Delivery,
+    queue: &mut Arc<Description>,
+    memory: &Share,
+    held: &mut HeldBatch,
+) -> Result<Vec<Record>, String> {
     delivery.function.probe().await?;
     let batching = delivery.mapping.batching();
     let mut records = Vec::new();
     let mut began = None;
     loop {
-        let stopping = async {
-            // An error means that the sender is gone, which stops the trigger too.
-            let _ = delivery.stop.clone().wait_for(|it| *it).await;
-            delivery.queue.until_receive_can_be_dropped(queue).await;
-        };
-        let received = tokio::select! {
-            received = delivery.queue.receive(queue, batching.size - records.len()) => received,
-            () = stopping => return Ok(records),
-        };
-        let messages = match received {
-            Ok(messages) => messages,
+        match receive(delivery, queue, memory, held, batching.size - records.len()).await {
+            Ok(Some(received)) => records.extend(received),
+            Ok(None) => return Ok(records),
             // The messages received so far are gone with the queue. A test may create the queue again, with other
             // attributes.
             Err(error @ SqsError::NoQueue(_)) => {
+                *held = memory.begin_batch();
+                drop(records);
                 *queue = Arc::new(until_created(delivery).await.ok_or_else(|| error.to_string())?);
                 return Ok(Vec::new());
             }
             Err(_) if !records.is_empty() => return Ok(records),
             Err(error) => return Err(error.to_string()),
-        };
-        records.extend(messages.into_iter().map(|it| match delivery.mapping.source {
-            Source::Queue(_) => it.into_queue_record(&queue.arn),
-            Source::Topic => it.into_topic_record(),
-        }));
+        }
         let is_full = records.len() >= batching.size || event::count_fitting(&records) < records.len();
         let is_due = began.get_or_insert_with(Instant::now).elapsed() >= batching.window;
         if records.is_empty() || is_full || is_due || delivery.is_stopped() {
             return Ok(records);
         }
     }
+}
+
+/// Waits for the turn of this trigger, and makes one attempt to receive `count` more messages of a batch. Returns `None` if
+/// the batch must end, because the trigger stops, or because the batch holds memory while none is left.
+async fn receive(
+    delivery: &Delivery,
+    queue: &Description,
+    memory: &Share,
+    held: &mut HeldBatch,
+    count: usize,
+) -> Result<Option<Vec<Record>>, SqsError> {
+    let is_long_poll = memory.allows_long_polls();
+    let waiting = async {
+        let has_message = is_long_poll || delivery.queue.wait_for_message(queue).await?;
+        Ok::<_, SqsError>(if has_message { Some(memory.turn().await) } else { None })
+    };
+    let turn = tokio::select! {
+        biased;
+        () = delivery.until_stopped() => return Ok(None),
+        () = memory.until_full(), if !held.is_empty() => return Ok(None),
+        turn = waiting => turn?,
+    };
+    let Some(turn) = turn else {
+        return Ok(Some(Vec::new()));
+    };
+    let stopping = async {
+        delivery.until_stopped().await;
+        delivery.queue.until_receive_can_be_dropped(queue).await;
+    };
+    let messages = tokio::select! {
+        received = delivery.queue.receive(queue, count, is_long_poll) => received?,
+        () = stopping => return Ok(None),
+    };
+    let records = messages.into_iter().map(|it| match delivery.mapping.source {
+        Source::Queue(_) => it.into_queue_record(&queue.arn),
+        Source::Topic => it.into_topic_record(),
+    });
+    let records: Vec<Record> = records.collect();
+    held.add_bytes(records.iter().map(Record::size_bytes).sum());
+    drop(turn);
+    if records.is_empty() && !is_long_poll {
+        // The visible messages of a FIFO queue cannot be received while their groups have messages in flight.
+        sleep(RETRY_PAUSE).await;
+    }
+    Ok(Some(records))
 }
 
 /// Waits for a queue that was deleted. `None` if the trigger stops first.

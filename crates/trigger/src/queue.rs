@@ -126,12 +126,31 @@ impl Queue {
         }
     }
 
+    /// Waits as long as a long poll for a visible message, without receiving it. Returns whether there is one.
+    pub(crate) async fn wait_for_message(&self, queue: &Description) -> Result<bool, SqsError> {
+        let name = "ApproximateNumberOfMessages";
+        let input = json!({ "QueueUrl": queue.url, "AttributeNames": [name] });
+        let began = Instant::now();
+        while began.elapsed().as_secs() < WAIT_SECONDS.into() {
+            if self.request("GetQueueAttributes", &input).await?["Attributes"][name] != "0" {
+                return Ok(true);
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        Ok(false)
+    }
+
     /// Makes one attempt to receive up to `count` messages.
-    pub(crate) async fn receive(&self, queue: &Description, count: usize) -> Result<Vec<Message>, SqsError> {
+    pub(crate) async fn receive(
+        &self,
+        queue: &Description,
+        count: usize,
+        is_long_poll: bool,
+    ) -> Result<Vec<Message>, SqsError> {
         let input = json!({
             "QueueUrl": queue.url,
             "MaxNumberOfMessages": count.min(SQS_BATCH),
-            "WaitTimeSeconds": WAIT_SECONDS,
+            "WaitTimeSeconds": if is_long_poll { WAIT_SECONDS } else { 0 },
             "MessageSystemAttributeNames": ["All"],
             "MessageAttributeNames": ["All"],
         });
