@@ -67,7 +67,9 @@ async fn status_gives_up_no_node_that_is_only_stalled() {
     let remote = binary::run(&["status", "--endpoint", &endpoint]);
     signal(pids[0], Signal::SIGSTOP);
     let local = cluster.zonemq(&["status"]);
-    pids.into_iter().for_each(|pid| signal(pid, Signal::SIGCONT));
+    for pid in pids {
+        signal(pid, Signal::SIGCONT);
+    }
     for (output, nodes) in [(remote, "n2, n3"), (local, "n1, n2, n3")] {
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(printed.contains(&format!("The processes run, but did not answer: {nodes}.")), "{output:?}");
