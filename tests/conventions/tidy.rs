@@ -60,6 +60,7 @@ const MAY_USE_DIRECT_IO: &[&str] = &[
     "zonemq-bench",
     "zonemq-checks",
     "zonemq-conventions",
+    "zonemq-ministack",
     "zonemq-sim",
     "zonemq-sim-determinism",
     "zonemq-test",

@@ -41,7 +41,7 @@ pub enum Purpose {
     Router,
     /// Authenticates both ends of an encrypted connection from a router to a node.
     RouterTls,
-    /// Admits zonemq to the port of `MiniStack`.
+    /// Admits zonemq to the port of the bridge to another emulator.
     Bridge,
 }
 
@@ -138,7 +138,7 @@ impl ClusterKey {
         }
     }
 
-    /// The secret without which `MiniStack` refuses a request, as a text for a header.
+    /// The secret without which the bridge to another emulator refuses a request, as a text for a header.
     pub fn bridge_secret(&self) -> Secret<String> {
         Secret::new(hex::encode(self.derive(Purpose::Bridge).expose()))
     }

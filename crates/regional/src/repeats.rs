@@ -46,7 +46,7 @@ impl Sessions {
     /// Assigns an id to a request of SQS or SNS. Returns `None` if the request gets only one attempt.
     pub(crate) fn begin(&self, request: &Request<Bytes>, has_chaos: bool) -> Option<Attempts> {
         let agent = || request.headers().get(USER_AGENT).map(HeaderValue::as_bytes);
-        // Nodes exempt the bridge to `MiniStack` from chaos.
+        // Nodes exempt the bridge to the other emulator from chaos.
         if has_chaos && !agent().is_some_and(|it| it.starts_with(bridge::AGENT.as_bytes())) {
             return None;
         }

@@ -28,7 +28,7 @@ pub struct Defaults {
     /// Whether the server is for development or tests. Its topics then accept an `ArchivePolicy`, a
     /// `DataProtectionPolicy` and subscriptions of e-mail addresses, which have no effect.
     pub is_for_development: bool,
-    /// Whether `MiniStack` runs Lambda functions beside the server, so that they can be subscribed to topics.
+    /// Whether another emulator runs Lambda functions beside the server, so that they can be subscribed to topics.
     pub has_functions: bool,
     /// The queues whose ARN may have any region and account, as in ElasticMQ, unless signatures are required.
     pub found_by_name: QueueNames,

@@ -64,6 +64,15 @@ impl From<TargetError> for Failure {
     }
 }
 
+impl From<zonemq_ministack::Error> for Failure {
+    fn from(error: zonemq_ministack::Error) -> Self {
+        match error {
+            zonemq_ministack::Error::Installation(_) => Failure::usage(error),
+            _ => Failure::Runtime(error.into()),
+        }
+    }
+}
+
 impl From<serde_json::Error> for Failure {
     fn from(error: serde_json::Error) -> Self {
         Failure::Runtime(error.into())

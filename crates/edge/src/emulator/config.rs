@@ -17,7 +17,7 @@ pub struct OtherServices {
     pub from_anywhere: bool,
     /// The networks, besides this machine, for whose callers requests are forwarded if `from_anywhere` is false.
     pub from_networks: Vec<Subnet>,
-    /// The secret that admits requests, if the emulator is `MiniStack` with the bridge to this cluster.
+    /// The secret that admits requests, if the emulator has the bridge to this cluster.
     pub bridge_secret: Option<Secret<String>>,
     /// Whether the emulator has not started yet, because it starts at the first call.
     pub awaits_first_call: Arc<AtomicBool>,
@@ -29,7 +29,7 @@ pub struct OtherServices {
 }
 
 impl OtherServices {
-    /// Whether the emulator is `MiniStack` with the bridge to this cluster.
+    /// Whether the emulator has the bridge to this cluster.
     pub fn is_bridge(&self) -> bool {
         self.bridge_secret.is_some()
     }

@@ -30,7 +30,7 @@ use crate::door::{Door, RequestKind};
 use crate::own_paths::{is_own_path, only_resembles_own_path};
 use crate::request_body::discard;
 
-/// The paths that reset moto, `MiniStack` and LocalStack.
+/// The paths that reset the known emulators.
 pub const RESETS_OF_EMULATORS: [&str; 3] = ["/moto-api/reset", "/_ministack/reset", "/_localstack/state/reset"];
 
 const NOT_OFFERED: &str = "This server does not offer this service. In the image zonemq-localstack, add it to the variable SERVICES. \

@@ -32,7 +32,7 @@ use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::mistakes::Mistake;
 
 const RESET_PATH: &str = "/admin/reset";
-/// The reset path of the bridge, which connects zonemq to the emulator `MiniStack`. A request to this path drops the
+/// The reset path of the bridge, which connects zonemq to the other emulator. A request to this path drops the
 /// events that the bridge has not delivered yet.
 const BRIDGE_RESET_PATH: &str = "/_zonemq/reset";
 const RETRY_PAUSE: Duration = Duration::from_millis(20);

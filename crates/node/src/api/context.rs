@@ -71,7 +71,7 @@ impl ApiContext {
         self.emulator().filter(|it| !it.to.is_only_for_sts)
     }
 
-    /// Like [`Self::emulator`], but `None` unless the other emulator is the bridge to `MiniStack`.
+    /// Like [`Self::emulator`], but `None` unless the other emulator has the bridge.
     pub(crate) fn bridge(&self) -> Option<Forwarding<'_>> {
         self.emulator().filter(|it| it.to.is_bridge())
     }

@@ -53,7 +53,7 @@ struct Decoded {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sender {
     Application,
-    /// The bridge to `MiniStack`. Its requests are exempt from chaos, and a missing queue causes no hint.
+    /// The bridge to the other emulator. Its requests are exempt from chaos, and a missing queue causes no hint.
     Bridge,
     /// `zonemq trigger`. A missing queue usually causes no hint, because the trigger itself reports a queue that stays
     /// missing.

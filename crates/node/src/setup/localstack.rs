@@ -66,7 +66,7 @@ async fn health_with_services(State((status, api)): Contexts) -> Response {
     Response::from_parts(head, Body::from_stream(combined))
 }
 
-/// Maps the path of a health check of the emulators `MiniStack` or floci to the equivalent path of LocalStack.
+/// Maps the path of a health check of another emulator to the equivalent path of LocalStack.
 pub(crate) fn equivalent_of(path: &str) -> Option<&'static str> {
     match path {
         "/_ministack/health" | "/_floci/health" => Some("/_localstack/health"),

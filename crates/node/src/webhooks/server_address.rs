@@ -53,11 +53,11 @@ impl Server {
         let config = &node.config;
         let no_url = || AddressError::NoUrl(url.to_string());
         if let Some(arn) = url.function() {
-            let ministack = config.other_services.as_ref().filter(|it| it.is_bridge());
-            let ministack = ministack.ok_or(AddressError::NoFunctions)?;
-            let address = ministack.address.clone();
+            let emulator = config.other_services.as_ref().filter(|it| it.is_bridge());
+            let emulator = emulator.ok_or(AddressError::NoFunctions)?;
+            let address = emulator.address.clone();
             let mut headers = HeaderMap::new();
-            ministack.add_secret(bridge::HEADER_OF_OWN_PATHS, &mut headers);
+            emulator.add_secret(bridge::HEADER_OF_OWN_PATHS, &mut headers);
             let uri = format!("http://{address}{}function/{arn}", bridge::OWN_PATHS);
             return Ok(Server { address, tls_name: None, uri: uri.parse().map_err(|_| no_url())?, headers });
         }

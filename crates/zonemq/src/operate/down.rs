@@ -52,7 +52,7 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
         );
     }
     if has_ministack {
-        ministack::check_stop(&folder)?;
+        folder.ministack().check_stop()?;
     }
     Ok(())
 }

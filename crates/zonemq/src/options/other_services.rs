@@ -9,18 +9,15 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_keys::ClusterKey;
+use zonemq_ministack::NAME as MINISTACK;
 use zonemq_world::Address;
 
 use super::topics::PRIVATE_NETWORKS;
 use crate::failure::Failure;
 
 const MAX_WARNINGS: usize = 100;
-/// The value of `--other-services` with which zonemq starts the emulator itself.
-pub(crate) const MINISTACK: &str = "ministack";
 /// The value with which there is no other emulator, whatever the cluster remembers or the image would start.
 const NONE: &str = "none";
-/// `MiniStack` runs code for the services whose names begin like this, as plain processes.
-pub(crate) const RUN_CODE: [&str; 6] = ["appsync", "cloudcontrol", "cloudformation", "cloudfront", "glue", "lambda"];
 
 /// The options of `up`, `with` and `test`.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,8 +1,10 @@
 //! LocalStack's variable `SERVICES`: in the image `zonemq-localstack`, it starts `MiniStack` with the services that it names.
 //! Without the variable, all services are there, as in LocalStack.
 
+use zonemq_ministack::{NAME as MINISTACK, RUN_CODE};
+
 use crate::local::ministack;
-use crate::options::other_services::{MINISTACK, OtherServicesArgs, RUN_CODE};
+use crate::options::other_services::OtherServicesArgs;
 use crate::terminal::output::print_error;
 
 /// The services that zonemq has itself. `MiniStack` offers them too, for text messages, mobile push and the rest of

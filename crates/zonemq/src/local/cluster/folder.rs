@@ -82,7 +82,7 @@ impl DataFolder {
         };
         // Deletes only files that zonemq created.
         let node_folders = cluster.nodes.iter().map(|node| self.node_folder(node));
-        for folder in node_folders.chain([self.script_tools(), self.ministack_folder()]) {
+        for folder in node_folders.chain([self.script_tools(), self.ministack().home().to_owned()]) {
             if folder.exists() {
                 fs::remove_dir_all(&folder).with_context(|| format!("{} cannot be removed", folder.display()))?;
             }
@@ -99,8 +99,8 @@ impl DataFolder {
             self.functions_file(),
             self.functions_lock(),
             self.functions_log(),
-            self.ministack_lock(),
-            self.ministack_log(),
+            self.ministack().lock(),
+            self.ministack().log(),
         ];
         for file in files {
             if file.exists() {
@@ -186,20 +186,11 @@ impl DataFolder {
 
     /// The process of `MiniStack`, if it is running.
     pub(crate) fn ministack_pid(&self) -> anyhow::Result<Option<Pid>> {
-        holder(&self.ministack_lock())
+        holder(&self.ministack().lock())
     }
 
-    /// The folder with the bridge, and with the state of `MiniStack`.
-    pub(crate) fn ministack_folder(&self) -> PathBuf {
-        self.path.join("ministack")
-    }
-
-    pub(crate) fn ministack_lock(&self) -> PathBuf {
-        self.path.join("ministack.pid")
-    }
-
-    pub(crate) fn ministack_log(&self) -> PathBuf {
-        self.path.join("ministack.log")
+    pub(crate) fn ministack(&self) -> zonemq_ministack::Files {
+        zonemq_ministack::Files::in_folder(&self.path)
     }
 
     /// The process of a node, if it is running.

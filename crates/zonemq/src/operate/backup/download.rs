@@ -18,7 +18,6 @@ use crate::client::status::best_node;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
 use crate::http::{cause, forbidden, no_response};
-use crate::local::ministack;
 use crate::options::ClusterArgs;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
@@ -103,12 +102,12 @@ fn advice(summary: &BackupSummary, cluster: &ClusterArgs) -> Result<Vec<String>,
     }
     if let Some(folder) = cluster.local_folder()?
         && let Some(local) = folder.load()?
-        && (local.other_services.other_services.is_some() || ministack::has_state(&folder))
+        && (local.other_services.other_services.is_some() || folder.ministack().has_state())
     {
         let mut sentence =
             "It has only queues and topics, and no tables, objects or other data of --other-services.".to_owned();
-        if ministack::has_state(&folder) {
-            let state = ministack::state_folder(&folder);
+        if folder.ministack().has_state() {
+            let state = folder.ministack().state();
             sentence = format!("{sentence} To keep those, copy {} after `zonemq down`.", state.display());
         }
         sentences.push(sentence);

@@ -34,7 +34,7 @@ pub(super) async fn start(
     }
     let mut logs = folder.functions_log().display().to_string();
     if cluster.other_services.other_services_bridged {
-        logs = format!("{logs} and {}", folder.ministack_log().display());
+        logs = format!("{logs} and {}", folder.ministack().log().display());
     } else if functions.is_empty() {
         return Ok(None);
     }

@@ -8,13 +8,14 @@ use anyhow::{Context, anyhow};
 use serde::de::IgnoredAny;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+use zonemq_ministack::how_to_install;
 
 use crate::failure::Failure;
 use crate::http::{self, Client};
 use crate::local::bridge::Bridge;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::local::launch::Lifetime;
-use crate::local::ministack::{self, Launch};
+use crate::local::ministack;
 use crate::operate::trigger::mappings::Mappings;
 use crate::operate::trigger::running::local_connection;
 use crate::options::Auth;
@@ -37,8 +38,11 @@ pub(super) async fn check(service: &ServiceArgs, is_temporary: bool) -> Result<(
     }
     // The bridge checks the version too, but by then the nodes have run, and may have switched stored data to newer rules.
     // A temporary cluster has no such data, so it saves the time.
-    let checked = if is_temporary { ministack::python().map(drop) } else { ministack::check_version().await };
-    checked.map_err(|why| with_advice(why, is_temporary))
+    let python = ministack::python().map_err(|why| with_advice(why, is_temporary))?;
+    if !is_temporary {
+        python.check_version().await.map_err(|why| with_advice(why.into(), is_temporary))?;
+    }
+    Ok(())
 }
 
 /// Adds advice to a failure of `MiniStack`: a cluster that keeps its data can start its queues alone.
@@ -56,7 +60,7 @@ pub(super) struct OtherServices {
     lifetime: Lifetime,
     is_temporary: bool,
     /// The task that waits for the process. The set is empty if none runs.
-    process: JoinSet<anyhow::Result<ExitStatus>>,
+    process: JoinSet<Result<ExitStatus, zonemq_ministack::Error>>,
     mappings: Option<Mappings>,
 }
 
@@ -74,10 +78,10 @@ impl OtherServices {
             process: JoinSet::new(),
             mappings: None,
         };
-        let launch = Launch::prepare(folder, cluster, lifetime);
+        let launch = ministack::prepare(folder, cluster, lifetime);
         match launch.map_err(|why| with_advice(why, cluster.temporary))? {
             Some(launch) => drop(others.process.spawn(launch.run())),
-            None if ministack::has_state(folder) => {
+            None if folder.ministack().has_state() => {
                 print_error!("MiniStack does not run, and its state is kept for `--other-services ministack`");
             }
             None => {}
@@ -109,11 +113,11 @@ impl OtherServices {
         let ended = self.ended().await;
         if self.lifetime == Lifetime::Detached {
             // A detached process has printed the reason only to its log.
-            error_text(&std::fs::read_to_string(self.folder.ministack_log()).unwrap_or_default());
+            error_text(&std::fs::read_to_string(self.folder.ministack().log()).unwrap_or_default());
         }
         match ended {
             Ok(status) if status.code() == Some(Failure::USAGE.into()) => Failure::usage("MiniStack did not start"),
-            Ok(status) => anyhow!("MiniStack did not start ({status}). {}", ministack::how_to_install()).into(),
+            Ok(status) => anyhow!("MiniStack did not start ({status}). {}", how_to_install()).into(),
             Err(error) => error.context("MiniStack did not start").into(),
         }
     }
@@ -121,7 +125,7 @@ impl OtherServices {
     /// Waits until the process of `MiniStack` ends. Never returns if there is none.
     async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
         match self.process.join_next().await {
-            Some(ended) => ended.context("cannot wait for MiniStack")?,
+            Some(ended) => Ok(ended.context("cannot wait for MiniStack")??),
             None => std::future::pending().await,
         }
     }
@@ -157,7 +161,7 @@ impl OtherServices {
         }
         self.process.shutdown().await;
         if is_saving {
-            ministack::check_stop(&self.folder)?;
+            self.folder.ministack().check_stop()?;
         }
         Ok(())
     }
