@@ -293,6 +293,20 @@ async fn failure_in_a_fifo_batch_that_is_too_large_for_one_event_holds_back_only
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn delete_that_comes_after_the_visibility_timeout_of_a_fifo_queue_is_reported() {
+    let cluster = TestCluster::start_with(&["--zones", "a"]);
+    let orders = Queue::create_fifo(&cluster.client(1), "orders.fifo", &[]).await;
+    orders.send_to("a", "shoes", "1").await;
+    let port = Port::new();
+    let mut function = port.serve();
+    let mut trigger = Trigger::start(&cluster, &port.url, "orders.fifo").await;
+    let call = function.next().await;
+    cluster.advance_clock(1, Duration::from_secs(30)).await;
+    call.respond("null");
+    trigger.says("1 of the handled messages could not be deleted, and will return: the delete came after").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_message_is_handled_although_the_leader_is_killed() {
     const MESSAGES: usize = 2_000;
     let cluster = TestCluster::start();

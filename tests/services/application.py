@@ -153,6 +153,9 @@ class Cluster:
     def until_saved(self, text):
         eventually(lambda: self.state.exists() and text in self.state.read_text())
 
+    def kill_ministack(self):
+        os.kill(int((self.data / "ministack.pid").read_text()), signal.SIGKILL)
+
     def crash(self):
         """Kills all processes."""
         for process in processes_in(self.data):
@@ -279,6 +282,11 @@ class Application:
         url = self.url(queue)
         return [self.sqs.send_message(QueueUrl=url, MessageBody=it)["MessageId"] for it in bodies]
 
+    def advance_clock(self, seconds):
+        body, kind = json.dumps({"millis": seconds * 1000}), {"Content-Type": "application/json"}
+        url = f"{self.endpoint}/admin/clock/advance"
+        urllib.request.urlopen(urllib.request.Request(url, body.encode(), kind)).close()
+
     def story(self, message):
         """What `zonemq trace` prints."""
         words = [PROGRAM, "trace", message, "--endpoint", self.endpoint]
@@ -287,6 +295,12 @@ class Application:
     def attributes(self, queue):
         found = self.sqs.get_queue_attributes(QueueUrl=self.url(queue), AttributeNames=["All"])
         return found["Attributes"]
+
+    def peek(self, queue):
+        """Receives some messages with their attributes, and leaves them in the queue."""
+        options = {"MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"]}
+        found = self.sqs.receive_message(QueueUrl=self.url(queue), VisibilityTimeout=0, **options)
+        return found.get("Messages", [])
 
     def take(self, queue, seconds=1):
         """Receives and deletes some events. Leaves out the test event of a bucket."""

@@ -7,11 +7,9 @@ import gzip
 import json
 import os
 import re
-import signal
 import socket
 import sys
 import time
-import urllib.request
 
 import pytest
 from application import WITH_MINISTACK, eventually, resource, under_with
@@ -54,12 +52,6 @@ def call(app, event, function="reader"):
     payload = json.dumps(event, ensure_ascii=False).encode()
     response = app.functions.invoke(FunctionName=function, InvocationType="Event", Payload=payload)
     return response["ResponseMetadata"]["RequestId"]
-
-
-def advance_clock(app, seconds):
-    body, kind = json.dumps({"millis": seconds * 1000}), {"Content-Type": "application/json"}
-    request = urllib.request.Request(f"{app.endpoint}/admin/clock/advance", body.encode(), kind)
-    urllib.request.urlopen(request).close()
 
 
 def configure(app, qualifier="$LATEST", outcome="OnFailure", to=None, **settings):
@@ -108,7 +100,7 @@ def test_a_message_waits_for_its_function_while_ministack_is_away_for_hours(clus
     app.queue("seen")
     topic = topic_of(app, app.function("reader"))
     app = cluster.restart()
-    os.kill(int((cluster.data / "ministack.pid").read_text()), signal.SIGKILL)
+    cluster.kill_ministack()
     host, port = json.loads((cluster.data / "cluster.json").read_text())["other_services"].split(
         ":"
     )
@@ -121,8 +113,8 @@ def test_a_message_waits_for_its_function_while_ministack_is_away_for_hours(clus
     def fail_for_a_minute():
         with contextlib.ExitStack() as stack, contextlib.suppress(TimeoutError):
             attempts.append(b"/function/" in stack.enter_context(away.accept()[0]).recv(1 << 16))
-            advance_clock(app, 60)
-        advance_clock(app, 20)
+            app.advance_clock(60)
+        app.advance_clock(20)
         return sum(attempts)
 
     # This server takes MiniStack's port, and counts the attempts. An HTTP endpoint would get a
@@ -204,6 +196,9 @@ def handler(event, context):
     later, never = (
         app.sns.publish(TopicArn=topic, Message=it)["MessageId"] for it in ("later", "never")
     )
+    for message in (later, never):
+        eventually(lambda message=message: "no card 1" in app.story(message))
+    app.advance_clock(60)
     ends = {
         later: "handled by the function reader",
         never: "reader for the last time, and sent to results: ValueError: no card 2",
@@ -283,23 +278,6 @@ def test_a_failed_call_goes_to_a_bucket(app):
     (key,) = app.keys_of("failures")
     stored = json.load(app.s3.get_object(Bucket="failures", Key=key)["Body"])
     assert key.startswith("aws/lambda/async/reader/") and stored["requestPayload"] == 17
-
-
-@pytest.mark.parametrize(
-    "missing",
-    [
-        "sqs:us-east-1:000000000000:gone",
-        "s3:::gone",
-        "events:us-east-1:000000000000:event-bus/gone",
-        "lambda:us-east-1:000000000000:function:gone",
-    ],
-)
-def test_the_line_of_a_dropped_call_names_the_destination_that_has_refused_it(server, app, missing):
-    app.function("reader", FAILING)
-    configure(app, to=f"arn:aws:{missing}", MaximumRetryAttempts=0)
-    request = call(app, 17)
-    line = rf"{request} failed in attempt 1, and is dropped: .*gone has refused it .*no card"
-    eventually(lambda: re.search(line, server.printed()))
 
 
 def test_a_call_waits_for_a_destination_that_is_unavailable(cluster, hold):

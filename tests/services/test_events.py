@@ -105,7 +105,11 @@ def test_a_refused_event_goes_to_the_dead_letter_queue_of_its_target(server, app
     dead_letters = {"Arn": app.queue("failed")}
     rule(app, app.queue("work", MaximumMessageSize="1024"), DeadLetterConfig=dead_letters)
     put_events(app, "x" * 2000)
-    assert [len(it["detail"]["order"]) for it in app.events_in("failed")] == [2000]
+    (letter,) = eventually(lambda: app.peek("failed"))
+    assert len(json.loads(letter["Body"])["detail"]["order"]) == 2000
+    found = {name: it["StringValue"] for name, it in letter["MessageAttributes"].items()}
+    assert found["RULE_ARN"] == app.events.list_rules()["Rules"][0]["Arn"]
+    assert found["ERROR_CODE"] == "INVALID_PARAMETER" and found["TARGET_ARN"].endswith(":work")
     (line,) = server.new_warnings()
     assert "goes to its dead-letter queue" in line
 

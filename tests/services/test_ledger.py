@@ -7,9 +7,7 @@ import concurrent.futures
 import contextlib
 import functools
 import itertools
-import os
 import re
-import signal
 import threading
 import time
 import urllib.request
@@ -86,6 +84,9 @@ class Shop:
         with urllib.request.urlopen(self.app.endpoint + path) as response:
             return set(NAME.findall(response.read().decode()))
 
+    def has_no_calls(self):
+        return all(self.app.is_empty(f"lambda-async-{it}") for it in FUNCTIONS)
+
     def with_outcome(self):
         return self.names_in("failed") | set(self.ledger.read_text().split())
 
@@ -109,7 +110,7 @@ def test_each_of_1000_publishes_and_uploads_is_handled_or_a_dead_letter(cluster,
         shop.app = cluster.restart()
         shop.go_on()
         with shop.crashing():
-            os.kill(int((cluster.data / "ministack.pid").read_text()), signal.SIGKILL)
+            cluster.kill_ministack()
             shop.go_on()
         shop.app = cluster.restart()
         shop.go_on()
@@ -124,8 +125,10 @@ def test_each_of_1000_publishes_and_uploads_is_handled_or_a_dead_letter(cluster,
     working.result()
     acknowledged = set(shop.acknowledged)
     assert len(acknowledged) >= COUNT
-    eventually(lambda: acknowledged - shop.excused <= shop.with_outcome())
-    eventually(lambda: all(shop.app.is_empty(f"lambda-async-{it}") for it in FUNCTIONS))
+    eventually(lambda: shop.app.is_empty("lambda-async-slow"))
+    # The retries wait for minutes.
+    eventually(lambda: shop.app.advance_clock(20) or shop.has_no_calls(), pause=1)
+    assert acknowledged - shop.excused <= shop.with_outcome()
     handled, dead = ledger.read_text().split(), shop.names_in("failed")
     assert {FUNCTIONS[int(it.split("-")[1]) % 3] for it in dead} == {"failing"}
     print(

@@ -184,8 +184,7 @@ def test_a_refused_message_holds_back_only_its_own_group(app):
 
 def test_no_message_is_lost_or_overtaken_while_the_target_and_zones_fail(cluster):
     app, sent = cluster.up(*WITH_MINISTACK), 0
-    # A batch that always outlasts the visibility timeout is received again before it is deleted.
-    source = with_dead_letters(app, "orders.fifo", 1000, 4, FifoQueue="true")
+    source = with_dead_letters(app, "orders.fifo", 1000, 1, FifoQueue="true")
     target = app.queue("seen.fifo", FifoQueue="true")
     pipe(app, target, source, "<$.body>", {"SqsQueueParameters": IN_ITS_GROUP})
 
@@ -207,6 +206,50 @@ def test_no_message_is_lost_or_overtaken_while_the_target_and_zones_fail(cluster
     for group in range(3):
         assert [it for it in arrived if it % 3 == group] == list(range(group, sent, 3))
     assert "seen.fifo has not taken it" in (cluster.data / "functions.log").read_text()
+
+
+def test_a_batch_that_outlasts_the_visibility_timeout_is_passed_on_once(app):
+    app.queue("seen")
+    source = app.queue("orders.fifo", FifoQueue="true")
+    code = FORWARD_EACH + "    import time; time.sleep(8)"
+    pipe(app, app.function("reader", code), source, ORDER)
+    send_in_groups(app, [0])
+    assert app.events_in("seen") == [{"order": 0}]
+    # The trigger runs by now, and has seen the default timeout.
+    short = {"VisibilityTimeout": "5"}
+    app.sqs.set_queue_attributes(QueueUrl=app.url("orders.fifo"), Attributes=short)
+    send_in_groups(app, [3])
+    eventually(lambda: app.is_empty("orders.fifo"))
+    assert app.events_in("seen") == [{"order": 3}]
+
+
+@pytest.mark.parametrize("kind", ["queue", "topic"])
+def test_a_body_that_is_no_json_object_arrives_unchanged(app, kind):
+    pipe(app, TARGETS[kind](app)[0], template="<$.body>")
+    app.send("orders", *(bodies := {'two "red"\nshoes \\ ü', '"quoted"', "17"}))
+    eventually(lambda: len(app.peek("seen")) == len(bodies))
+    assert {it["Body"] for it in app.peek("seen")} == bodies
+
+
+@pytest.mark.parametrize("kind", ["queue", "topic"])
+def test_the_pipe_of_a_stream_waits_at_a_record_that_its_target_refuses(server, app, kind):
+    is_queue, stream = kind == "queue", app.table("orders", has_stream=True)
+    target = app.queue("seen", MaximumMessageSize="1024") if is_queue else ARN("sns", "seen")
+    names = ["small", *(str(it) * 1000 for it in range(5)), "last"]
+    for name in names:
+        app.dynamodb.put_item(TableName="orders", Item={"id": {"S": name}})
+    start = {"DynamoDBStreamParameters": {"StartingPosition": "TRIM_HORIZON"}}
+    pipe(app, target, stream, SourceParameters=start)
+    assert "the pipe orders waits until" in eventually(server.new_warnings)[0]
+    if is_queue:
+        larger = {"MaximumMessageSize": "4096"}
+        app.sqs.set_queue_attributes(QueueUrl=app.url("seen"), Attributes=larger)
+    else:
+        app.pipes.stop_pipe(Name="orders")
+        app.topic_for("seen")
+        app.pipes.start_pipe(Name="orders")
+    records = app.events_in("seen", len(names))
+    assert sorted(it["dynamodb"]["Keys"]["id"]["S"] for it in records) == sorted(names)
 
 
 def test_a_stopped_or_deleted_pipe_takes_no_message(app):

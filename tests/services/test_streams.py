@@ -69,6 +69,16 @@ def test_a_failed_record_is_given_up_when_it_is_too_old(server, app):
     assert len(server.new_warnings()) == 1
 
 
+def test_failed_records_stay_while_their_destination_refuses_them(server, app):
+    mapping = read(app, "reports")
+    app.sqs.delete_queue(QueueUrl=app.url("failed"))
+    app.functions.update_event_source_mapping(UUID=mapping, MaximumRetryAttempts=0)
+    assert "wait for their destination" in eventually(server.new_warnings)[0]
+    app.queue("failed")
+    assert [it["DDBStreamBatchInfo"]["batchSize"] for it in app.events_in("failed")] == [2]
+    assert "are given up" in server.new_warnings()[0]
+
+
 def test_without_a_limit_a_failed_record_comes_again_and_newer_ones_wait(server, app):
     mapping = read(app, "reports")
     batches = app.take("seen.fifo", 20)

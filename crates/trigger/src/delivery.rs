@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::event::{self, Record};
 use crate::function::{CallError, Function};
@@ -24,6 +24,11 @@ const HOLD_TIMEOUT: Duration = Duration::from_mins(1);
 const REPORT_PAUSE_AFTER: Duration = Duration::from_secs(3);
 /// A batch that waits longer than this for its turn gets the visibility timeout [`HOLD_TIMEOUT`].
 const HOLD_AFTER: Duration = Duration::from_millis(100);
+/// The visibility timeout of a long call of `MiniStack`. It is short, so that messages return soon after a crash, and is
+/// renewed after a third of this time.
+const OPEN_CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time that a receive and a renewal may take together on slow disks.
+const RENEWAL_MARGIN: Duration = Duration::from_secs(1);
 
 /// The counters of a trigger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,7 +69,7 @@ pub(crate) struct Delivery {
 impl Delivery {
     /// Calls the function once, or several times if the records are too large for one event.
     pub(crate) async fn deliver(&self, queue: &Description, mut records: Vec<Record>) -> Totals {
-        let mut totals = Totals::default();
+        let (mut totals, received_at) = (Totals::default(), Instant::now());
         let limit =
             if self.function.is_trusted { MAX_TIMEOUT } else { self.mapping.timeout_with(queue.visibility_timeout) };
         while !records.is_empty() {
@@ -73,7 +78,9 @@ impl Delivery {
                 break;
             }
             let count = event::count_fitting(&records);
-            let (outcome, mut remarks) = match self.function.call(event::event(&records[..count]), limit, turn).await {
+            let call = self.function.call(event::event(&records[..count]), limit, turn);
+            let (called, due_at) = self.keep_hidden(queue, &records, received_at, call).await;
+            let (outcome, mut remarks) = match called {
                 Ok(response) => {
                     let ids: BTreeSet<&str> = records[..count].iter().map(|it| it.id.as_str()).collect();
                     let outcome = response.outcome(&ids, self.mapping.batching().partial_failures);
@@ -103,11 +110,46 @@ impl Delivery {
             }
             let topic_record = delivered.first().filter(|_| self.mapping.source == Source::Topic);
             remarks.attempt = remarks.attempt.or(topic_record.map(Attempt::of_topic));
+            if let Some(due_at) = due_at.filter(|_| remarks.attempt.is_none()) {
+                // Failed messages return as if their timeout had not been renewed.
+                let failed: Vec<_> = delivered.iter().filter(|it| outcome.has_failed(&it.id)).cloned().collect();
+                let seconds = (due_at - Instant::now()).as_secs_f64().ceil();
+                let _ = self.queue.hide(queue, &failed, Duration::from_secs_f64(seconds)).await;
+            }
             if !delivered.is_empty() {
                 totals += self.settle(queue, delivered, &outcome, remarks).await;
             }
         }
         totals
+    }
+
+    /// Awaits a call. The messages of `MiniStack` stay hidden meanwhile, because nothing limits the time that a pipe or a
+    /// save takes. If their visibility timeout was renewed, also returns the time at which it would have ended.
+    async fn keep_hidden<T>(
+        &self,
+        queue: &Description,
+        records: &[Record],
+        received_at: Instant,
+        call: impl Future<Output = T>,
+    ) -> (T, Option<Instant>) {
+        let mut call = pin!(call);
+        let until_renewal = async {
+            sleep(HOLD_AFTER).await;
+            let time = self.queue.visibility_timeout(queue).await;
+            sleep_until(received_at + (time / 2).saturating_sub(self.mapping.batching().window + RENEWAL_MARGIN)).await;
+            received_at + time
+        };
+        let due_at = tokio::select! {
+            called = &mut call => return (called, None),
+            due_at = until_renewal, if self.function.is_trusted => due_at,
+        };
+        loop {
+            // A renewal is never cancelled, or it could undo the timeout that is set after the call.
+            let _ = self.queue.hide(queue, records, OPEN_CALL_TIMEOUT).await;
+            if let Ok(called) = timeout(OPEN_CALL_TIMEOUT / 3, &mut call).await {
+                return (called, Some(due_at));
+            }
+        }
     }
 
     /// Waits for the open call of another function with the same URL. The messages stay hidden meanwhile, and then get
@@ -221,13 +263,12 @@ impl Delivery {
     }
 
     async fn delete(&self, queue: &Description, records: &[Record]) {
-        if let Err(error) = self.queue.delete(queue, records).await
-            && !matches!(error, SqsError::NoQueue(_))
-        {
-            let count = records.len();
-            let reason = error.to_string();
-            self.notify(Notice::NotDeleted { count, reason }).await;
-        }
+        let (count, reason) = match self.queue.delete(queue, records).await {
+            Ok(0) | Err(SqsError::NoQueue(_)) => return,
+            Ok(late) => (late, "the delete came after their visibility timeout: raise VisibilityTimeout".to_owned()),
+            Err(error) => (records.len(), error.to_string()),
+        };
+        self.notify(Notice::NotDeleted { count, reason }).await;
     }
 
     /// Notes that nothing can be delivered, reports that once if it lasts, and waits a moment.

@@ -112,6 +112,14 @@ impl Queue {
         })
     }
 
+    /// The visibility timeout as it is now, or as it was described if SQS does not answer.
+    pub(crate) async fn visibility_timeout(&self, queue: &Description) -> Duration {
+        let input = json!({ "QueueUrl": queue.url, "AttributeNames": ["VisibilityTimeout"] });
+        let output = self.request("GetQueueAttributes", &input).await.unwrap_or_default();
+        let seconds = output["Attributes"]["VisibilityTimeout"].as_str().and_then(|it| it.parse().ok());
+        seconds.map_or(queue.visibility_timeout, Duration::from_secs)
+    }
+
     /// Resolves when a stopping trigger may abandon its open receive: the server is temporary, and the queue has no
     /// message that the receive could be returning.
     pub(crate) async fn until_receive_can_be_dropped(&self, queue: &Description) {
@@ -162,9 +170,10 @@ impl Queue {
         Ok(messages.unwrap_or_default())
     }
 
-    /// Deletes messages. A single entry fails only if its message is gone, or is with another receiver.
-    pub(crate) async fn delete(&self, queue: &Description, records: &[Record]) -> Result<(), SqsError> {
-        self.send_batches("DeleteMessageBatch", queue, records, &json!({})).await.map(drop)
+    /// Deletes messages, and returns how many deletes came too late: a FIFO queue refuses them once the visibility
+    /// timeout has ended.
+    pub(crate) async fn delete(&self, queue: &Description, records: &[Record]) -> Result<usize, SqsError> {
+        Ok(records.len() - self.send_batches("DeleteMessageBatch", queue, records, &json!({})).await?.len())
     }
 
     /// Hides messages for this time from now on, and returns those whose receipt handles were still valid.

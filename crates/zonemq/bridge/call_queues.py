@@ -39,10 +39,9 @@ from patches import Patches, imported_service, service
 from stacks import PROVISIONERS
 
 PREFIX = "lambda-async-"
-# The limits of SQS, and its default for the visibility timeout.
+# The limits of SQS.
 MAX_MESSAGE_BYTES = 1 << 20
 RETENTION_SECONDS = 14 * 24 * 3600
-VISIBILITY_SECONDS = 30
 # Escapes can make the JSON of an event six times as long.
 MAX_UNPACKED_BYTES = 8 << 20
 ATTRIBUTES = {"MessageRetentionPeriod": str(RETENTION_SECONDS)}
@@ -255,9 +254,9 @@ class CallQueues:
         return result
 
     def _report_dropped(self, queue: str) -> None:
-        """Reports up to 5 MiB of waiting calls as dropped. Their trigger reports running ones."""
+        """Reports up to 5 MiB of waiting calls as dropped, with those that await a retry."""
         function, (account, region) = function_of(queue), Scope.of(queue)
-        path = f"/_aws/sqs/messages/{region}/{account}/{name_in(queue)}"
+        path = f"/_aws/sqs/messages/{region}/{account}/{name_in(queue)}?ShowInvisible=true"
         with contextlib.suppress(OSError, ElementTree.ParseError):
             listed = ElementTree.fromstring(self._zonemq.ask(path))
             bodies, ids = (

@@ -17,7 +17,7 @@ from ministack.core.responses import error_response_json
 
 import filters
 import queue_pipes
-from async_calls import AsyncCalls
+from async_calls import AsyncCalls, failure
 from call_queues import CallQueues
 from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
 from functions import IS_ERROR_REPORTED, find, is_served
@@ -26,6 +26,7 @@ from lines import Lines
 from open_messages import OpenMessages
 from patches import Patches, imported_service, service
 from stacks import Created, ResourceTypes, is_true
+from state import State
 
 DEFAULT_CONCURRENCY = 2
 LONG_POLL_SECONDS = 20
@@ -113,12 +114,13 @@ def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
 
 
 class Readers(NamedTuple):
-    """The parts of the bridge that handle batches of asynchronous calls and of pipes."""
+    """The parts of the bridge that handle batches and hold their messages."""
 
     queues: CallQueues
     calls: AsyncCalls
     pipes: queue_pipes.QueuePipes
     open_messages: OpenMessages
+    state: State | None
 
 
 class Mappings:
@@ -276,14 +278,18 @@ class Mappings:
 
     def _run(self, mapping: Json, function: Json, event: Json) -> Response:
         IS_ERROR_REPORTED.set(True)
-        records, is_call = event["Records"], is_for_async_calls(mapping)
-        with self._readers.open_messages.during_call(records, stay_hidden=is_call):
-            if is_call:
+        records, state = event["Records"], self._readers.state
+        changes = state and state.changes
+        with self._readers.open_messages.during_call(records):
+            if is_for_async_calls(mapping):
                 result, remarks = self._readers.calls.run(function, *records)
             elif "Pipe" in mapping:
                 result, remarks = self._readers.pipes.run(mapping, records)
             else:
                 result, remarks = self._filter_and_call(mapping, function, records)
+            # The response lets the trigger delete, so the call's changes must be saved first.
+            if state and state.changes != changes and not state.commit():
+                result, remarks = failure("StateNotSaved", "MiniStack cannot save its state"), {}
         payload = result.get("body")
         if isinstance(payload, str) and result.get("raw_payload"):
             payload = payload.encode()

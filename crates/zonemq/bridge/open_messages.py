@@ -2,11 +2,8 @@
 
 import contextlib
 import threading
-import time
 from collections.abc import Iterator
-from typing import NoReturn
 
-from call_queues import VISIBILITY_SECONDS
 from client import Call, Json, RefusedError, Scope, UnavailableError, Zonemq, url_of_queue
 from outbox import SQS_BATCH
 
@@ -14,13 +11,11 @@ from outbox import SQS_BATCH
 class OpenMessages:
     def __init__(self, zonemq: Zonemq, is_stopping: threading.Event) -> None:
         self._zonemq, self._is_stopping = zonemq, is_stopping
-        # The records of each call, and whether they stay hidden for as long as it runs.
-        self._calls: dict[int, tuple[list[Json], bool]] = {}
-        threading.Thread(target=self._keep_hidden, daemon=True).start()
+        self._calls: dict[int, list[Json]] = {}
 
     @contextlib.contextmanager
-    def during_call(self, records: list[Json], *, stay_hidden: bool) -> Iterator[None]:
-        self._calls[id(records)] = records, stay_hidden
+    def during_call(self, records: list[Json]) -> Iterator[None]:
+        self._calls[id(records)] = records
         try:
             yield
         finally:
@@ -30,21 +25,13 @@ class OpenMessages:
 
     def release(self) -> None:
         """Makes all open messages visible, so that they are delivered soon after the next start."""
-        for records, _ in list(self._calls.values()):
-            self._hide(records, 0)
+        for records in list(self._calls.values()):
+            self._release(records)
 
-    def _keep_hidden(self) -> NoReturn:
-        """Renews short visibility timeouts, so that long calls are retried soon after a crash."""
-        while True:
-            time.sleep(VISIBILITY_SECONDS / 3)
-            for records, stay_hidden in list(self._calls.values()):
-                if stay_hidden and not self._is_stopping.is_set():
-                    self._hide(records, VISIBILITY_SECONDS)
-
-    def _hide(self, records: list[Json], seconds: int) -> None:
+    def _release(self, records: list[Json]) -> None:
         queue = records[0]["eventSourceARN"]
         entries = [
-            {"Id": str(at), "ReceiptHandle": it["receiptHandle"], "VisibilityTimeout": seconds}
+            {"Id": str(at), "ReceiptHandle": it["receiptHandle"], "VisibilityTimeout": 0}
             for at, it in enumerate(records)
         ]
         for at in range(0, len(entries), SQS_BATCH):

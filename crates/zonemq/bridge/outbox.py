@@ -9,10 +9,11 @@ import collections
 import contextlib
 import contextvars
 import itertools
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from typing import NamedTuple
 
 from client import (
@@ -32,6 +33,8 @@ MAX_WAITING_BYTES = 256 << 20
 STUCK_SECONDS = 30
 # A flush gives up if no event has left for this long, which is longer than an election.
 FLUSH_SECONDS = 10
+# Events normally leave within this time.
+USUAL_SECONDS = 2
 SQS_BATCH = 10
 # For each operation with batches: the parameter for its target, and that for a batch's entries.
 BATCHES = {
@@ -42,8 +45,9 @@ BATCHES = {
 # long for the news of a reset, before it is reported as lost.
 RESET_GRACE_SECONDS = 1
 
-# The ARN of the dead-letter queue of the rule's target that is being served.
+# The ARNs of the dead-letter queue of the target that is being served, and of its rule.
 DEAD_LETTER_QUEUE = contextvars.ContextVar[str | None]("dead-letter queue", default=None)
+RULE = contextvars.ContextVar[str | None]("rule", default=None)
 # The number of resets before the call that causes an event, if another thread emits it later.
 RESETS_AT_CAUSE = contextvars.ContextVar[int | None]("resets at the cause", default=None)
 
@@ -75,6 +79,7 @@ class Event(NamedTuple):
     # Set if a caller waits for this event. That caller keeps the event's cause until then.
     awaited_by: Receipts | None
     dead_letter_queue: str | None
+    rule: str | None
     resets: int
     posted: float
     size: int
@@ -90,6 +95,12 @@ def receipts(*, is_quiet: bool = False) -> Iterator[Receipts]:
     finally:
         collected.is_open = False
         RECEIPTS.reset(token)
+
+
+def escaped(text: str) -> str:
+    """Replaces the characters that SQS does not allow by their escapes in JSON."""
+    forbidden = "[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]"
+    return re.sub(forbidden, lambda it: f"\\u{ord(it[0]):04x}", text)
 
 
 def as_batch(events: list[Event]) -> Event | None:
@@ -152,7 +163,7 @@ class Outbox:
             if target not in self._waiting:
                 self._waiting[target] = collections.deque()
                 threading.Thread(target=self._drain, args=[target], daemon=True).start()
-            origin = DEAD_LETTER_QUEUE.get(), self.resets, time.monotonic(), size
+            origin = DEAD_LETTER_QUEUE.get(), RULE.get(), self.resets, time.monotonic(), size
             self._waiting[target].append(
                 Event(call, sender or self._zonemq.attempt, receipt, awaited_by, *origin)
             )
@@ -171,19 +182,29 @@ class Outbox:
             self._changed.notify_all()
             self._changed.wait_for(lambda: self._open_sends == 0)
 
-    def flush(self) -> list[tuple[str, Event]]:
-        """Waits until the outbox is empty, or has made no progress for `FLUSH_SECONDS`.
-
-        Returns the targets and events that are left, unless a waiting caller still has their cause.
-        """
+    def flush(self) -> None:
+        """Waits until the outbox is empty, or has made no progress for `FLUSH_SECONDS`."""
         with self._changed:
             self._last_progress = time.monotonic()
             while self._waiting or self._announced_threads:
                 if (remaining := self._last_progress + FLUSH_SECONDS - time.monotonic()) <= 0:
                     break
                 self._changed.wait(remaining)
+
+    def catch_up(self) -> None:
+        """Waits a moment until zonemq has the events so far, even while others keep coming."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._announced_threads, FLUSH_SECONDS)
+            newest = [it[-1].receipt for it in self._waiting.values()]
+        wait(newest, USUAL_SECONDS)
+
+    @contextlib.contextmanager
+    def unsent(self) -> Iterator[list[tuple[str, Event]]]:
+        """The targets and events that only the outbox has. None is added inside the block."""
+        with self._changed:
             waiting = ((to, it) for to, events in self._waiting.items() for it in events)
-            return [(to, it) for to, it in waiting if not (it.awaited_by or it.receipt.done())]
+            current = ((to, it) for to, it in waiting if it.resets == self.resets)
+            yield [(to, it) for to, it in current if not (it.awaited_by or it.receipt.done())]
 
     def _drain(self, target: str) -> None:
         with self._changed:
@@ -254,11 +275,16 @@ class Outbox:
         self._lines.warn(f"an event for {target} goes to its dead-letter queue: {error}")
         parameters = event.call.parameters
         reasons = {"TARGET_ARN": target, "ERROR_CODE": error.code, "ERROR_MESSAGE": str(error)}
+        if event.rule:
+            code = "NO_PERMISSIONS" if error.status == 403 else "INVALID_PARAMETER"
+            code = "NO_RESOURCE" if error.is_missing else code
+            reasons |= {"RULE_ARN": event.rule, "ERROR_CODE": code}
         RESETS_AT_CAUSE.set(event.resets)
         self.send(
             event.dead_letter_queue,
-            parameters.get("MessageBody") or parameters.get("Message") or str(parameters),
+            escaped(parameters.get("MessageBody") or parameters.get("Message") or str(parameters)),
             MessageAttributes={
-                name: {"DataType": "String", "StringValue": it} for name, it in reasons.items()
+                name: {"DataType": "String", "StringValue": escaped(it)}
+                for name, it in reasons.items()
             },
         )

@@ -6,6 +6,7 @@ function's, and lists the messages that the target does not have. The trigger de
 
 import contextlib
 import json
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -186,6 +187,10 @@ class QueuePipes:
         arn, text, document = pipe["Target"], text_of(event, pipe, "Target"), as_document(event)
         if ":events:" not in arn:
             ids = ids_for_queue(pipe, document) if ":sqs:" in arn else {}
+            template = (pipe.get("TargetParameters") or {}).get("InputTemplate") or ""
+            # MiniStack takes a single placeholder for a JSON template, and quotes its text.
+            if re.fullmatch(r"\s*<[^<>]+>\s*", template) and isinstance(value := parsed(text), str):
+                text = value or text
             return self._targets.post_to_queue_or_topic(arn, text, **ids)
         pipes = service("pipes")
         given = (pipe.get("TargetParameters") or {}).get("EventBridgeEventBusParameters") or {}

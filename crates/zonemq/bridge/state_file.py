@@ -1,9 +1,10 @@
-"""The format of the file with MiniStack's state. Files of all earlier versions must load.
+"""The formats of the files with MiniStack's state and its unsent events. Old files must load.
 
 JSON has no bytes and no tuples, so MiniStack writes such values as objects with a marker. An item
 of a table can look the same, so each of these objects is wrapped into one with the key `ENCODED`.
 """
 
+import contextvars
 import json
 import os
 import pathlib
@@ -12,7 +13,9 @@ from typing import Any
 
 from ministack.core import persistence
 
-from client import Json
+from call_queues import CallQueues
+from client import Call, Json, Scope
+from outbox import DEAD_LETTER_QUEUE, RULE, Event, Outbox
 
 ENCODED = "\0zonemq:encoded"
 # The version of MiniStack in release 0.7.0, whose files have no wrappers.
@@ -36,6 +39,23 @@ def write_beside(file: pathlib.Path, text: bytes) -> pathlib.Path:
         opened.flush()
         os.fsync(opened.fileno())
     return new
+
+
+def write_events(file: pathlib.Path, events: list[tuple[str, Event]]) -> None:
+    if saved := [(target, it.dead_letter_queue, it.call, it.rule) for target, it in events]:
+        write_beside(file, as_json(saved)).replace(file)
+    else:
+        file.unlink(missing_ok=True)
+
+
+def post_events(file: pathlib.Path, outbox: Outbox, queues: CallQueues) -> None:
+    context = contextvars.copy_context()
+    saved = json.loads(file.read_bytes(), object_hook=unwrapped)
+    # The events of release 0.8.0 have no rule.
+    for target, dead_letter_queue, (scope, *call), *rule in saved:
+        context.run(DEAD_LETTER_QUEUE.set, dead_letter_queue)
+        context.run(RULE.set, rule[0] if rule else None)
+        context.run(outbox.post, target, Call(Scope(*scope), *call), queues.sender_for(target))
 
 
 def read(file: pathlib.Path, version: str) -> Json:

@@ -6,57 +6,17 @@ that no majority of nodes takes are saved for the next start.
 """
 
 import asyncio
-import json
 import pathlib
 import threading
 from collections.abc import Awaitable, Callable
 
-import state_file
-from call_queues import CallQueues, are_stored
-from client import Call, Json, Scope
+from client import Json
 from gate import Receive, Response, Send
-from outbox import DEAD_LETTER_QUEUE, Event, Outbox, Receipt
-from state import LoadError, State
+from outbox import Outbox
+from state import State
 
 OPEN_CALLS_SECONDS = 3
 REFUSAL = Response.of(503, {"message": "MiniStack is stopping."})
-
-
-class UnsentEvents:
-    """The file with the events that a stop has left in the outbox. Old files must load."""
-
-    def __init__(self, folder: str) -> None:
-        self._file = pathlib.Path(folder, "events.json")
-        self._removal: asyncio.Task[None] | None = None
-
-    def post(self, outbox: Outbox, queues: CallQueues) -> None:
-        """Posts the saved events. The file stays until all are sent, so a crash loses none."""
-        try:
-            saved = json.loads(self._file.read_bytes(), object_hook=state_file.unwrapped)
-            sent = []
-            for target, dead_letter_queue, (scope, *call) in saved:
-                token, sender = DEAD_LETTER_QUEUE.set(dead_letter_queue), queues.sender_for(target)
-                sent.append(outbox.post(target, Call(Scope(*scope), *call), sender))
-                DEAD_LETTER_QUEUE.reset(token)
-        except FileNotFoundError:
-            return
-        except (OSError, TypeError, ValueError) as error:
-            why = f"{self._file} cannot be loaded: {error}. To start without its events, remove it"
-            raise LoadError(why) from error
-        self._removal = asyncio.create_task(self._remove_after(sent))
-
-    async def _remove_after(self, sent: list[Receipt]) -> None:
-        await are_stored(sent)
-        self._file.unlink()
-
-    def save(self, events: list[tuple[str, Event]]) -> None:
-        if self._removal:
-            self._removal.cancel()
-        if events:
-            saved = [(target, it.dead_letter_queue, it.call) for target, it in events]
-            state_file.write_beside(self._file, state_file.as_json(saved)).replace(self._file)
-        else:
-            self._file.unlink(missing_ok=True)
 
 
 class Stop:
@@ -84,20 +44,20 @@ class Stop:
             self._open_calls.remove(call)
             call.set_result(None)
 
-    async def run(self, state: State | None, outbox: Outbox, unsent: UnsentEvents | None) -> str:
+    async def run(self, state: State | None, outbox: Outbox) -> str:
         """Stops in order. Returns a description of the lost data, or an empty string."""
         self._has_begun.set()
         if self._open_calls:
             await asyncio.wait(self._open_calls, timeout=OPEN_CALLS_SECONDS)
         self._is_saving, losses = True, []
-        # Saving is tried twice, because the forked child can inherit a lock and fail.
-        if state and not (await state.save() or await state.save()):
+        if state and not await state.save_for_the_last_time():
             losses.append("its state could not be saved, so its last changes are lost")
-        stuck = await asyncio.to_thread(outbox.flush)
-        lost = f"{len(stuck)} of its events are lost, because no majority of nodes took them"
+        await asyncio.to_thread(outbox.flush)
+        with outbox.unsent() as stuck:
+            lost = f"{len(stuck)} of its events are lost, because no majority of nodes took them"
         try:
-            if unsent:
-                unsent.save(stuck)
+            if state:
+                state.save_events(stuck)
             elif stuck:
                 losses.append(lost)
         except OSError as error:

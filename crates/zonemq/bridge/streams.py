@@ -11,10 +11,11 @@ from typing import Any, NamedTuple
 from ministack.core.responses import request_scope
 
 import filters
-from client import Json
+from client import Json, RefusedError, UnavailableError
 from functions import find, is_served
 from lines import Lines
 from mappings import reads_queue
+from outbox import receipts
 from patches import Patches, service
 from stacks import is_true
 
@@ -112,8 +113,17 @@ class Streams:
         elif len(rest) > 1 and is_true(mapping.get("BisectBatchOnFunctionError")):
             self._retries[key] = retry._replace(size=len(rest) // 2, failures=0)
         elif why := why_given_up(mapping, rest[0], failures):
+            with receipts(is_quiet=True) as sent:
+                lambda_svc._send_ddb_stream_failure_record(
+                    mapping, function, rest, arn, result, why
+                )
+            try:
+                sent.confirm()
+            except (RefusedError, UnavailableError) as error:
+                self._lines.warn_once(f"records of {arn} wait for their destination: {error}")
+                self._retries[key] = retry
+                return done
             self._lines.warn(f"{len(rest)} records of {arn} are given up: {why}")
-            lambda_svc._send_ddb_stream_failure_record(mapping, function, rest, arn, result, why)
             return len(records)
         else:
             self._retries[key] = retry

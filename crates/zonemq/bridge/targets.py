@@ -12,14 +12,13 @@ from typing import Any
 from call_queues import CallQueues
 from client import Json, RefusedError, name_in
 from functions import find
-from outbox import Outbox, Receipts, receipts
+from outbox import Outbox, Receipts, escaped, receipts
 from patches import service
 
 
 def as_message(value: Any) -> str:
     """JSON that escapes only what SQS does not allow, so that a large event still fits."""
-    text = json.dumps(value, default=str, ensure_ascii=False)
-    return re.sub("[\ud800-\udfff\ufffe\uffff]", lambda it: f"\\u{ord(it[0]):x}", text)
+    return escaped(json.dumps(value, default=str, ensure_ascii=False))
 
 
 def result_of(response: tuple[int, Json, Any]) -> Json:

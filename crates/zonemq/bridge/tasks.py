@@ -1,13 +1,19 @@
-"""The tasks of Step Functions that call SQS and SNS. They wait for zonemq's response."""
+"""State machines: their tasks that call SQS and SNS, and their interrupted executions."""
 
 import base64
+import contextvars
 import functools
 import json
 import re
+import threading
+from collections.abc import Callable
 from typing import Any
 
-from client import Json, RefusedError, UnavailableError, Zonemq
-from patches import Patches
+from ministack.core.responses import now_iso, request_scope
+
+from client import Json, RefusedError, Scope, UnavailableError, Zonemq
+from lines import Lines
+from patches import Patches, imported_service
 
 # The beginning of each kind of resource, with its service and the prefix of its errors.
 TASKS = {
@@ -48,6 +54,38 @@ def with_java_names(value: Any) -> Any:
     if isinstance(value, dict):
         return {key.replace("MD5Of", "Md5Of"): with_java_names(it) for key, it in value.items()}
     return [with_java_names(it) for it in value] if isinstance(value, list) else value
+
+
+class InterruptedExecutions:
+    """Runs executions again from their input, since they can hold the only copy of a message."""
+
+    def __init__(self, patches: Patches, lines: Lines) -> None:
+        self._lines = lines
+        self._waiting: list[Json] = []
+        patches.replace("services.stepfunctions", "load_persisted_state")(self._load)
+
+    def _load(self, load: Callable[[Json], None], state: Json) -> None:
+        # The caller of a synchronous execution has got no response, and still has the input.
+        saved = state["executions"].all_values()
+        self._waiting = [it for it in saved if it["status"] == "RUNNING" and not it.get("sync")]
+        # MiniStack fails each running execution that it loads.
+        for execution in self._waiting:
+            execution["status"] = "INTERRUPTED"
+        load(state)
+        for execution in self._waiting:
+            # The execution's timeout counts from `startDate`.
+            execution.update(status="RUNNING", startDate=now_iso(), events=execution["events"][:1])
+
+    def run_again(self) -> None:
+        while self._waiting:
+            arn = self._waiting.pop(0)["executionArn"]
+            self._lines.warn(f"the execution {arn} was interrupted, and runs again from its input")
+            with request_scope(*Scope.of(arn)):
+                context, run = (
+                    contextvars.copy_context(),
+                    imported_service("stepfunctions")._run_execution,
+                )
+            threading.Thread(target=context.run, args=[run, arn], daemon=True).start()
 
 
 def install(patches: Patches, zonemq: Zonemq) -> None:

@@ -153,6 +153,10 @@ impl Runner {
             if let Some(behaviour) = behaviour {
                 chaos::switch_on(&folder, &cluster, behaviour).await?;
             }
+            if let Some(bridge) = Bridge::of(&folder, &cluster)? {
+                // With Lambda's pauses between retries, a correct function would exceed the time limit of a run.
+                bridge.call::<IgnoredAny>("chaos", &()).await.context("MiniStack has not shortened its pauses")?;
+            }
             let processes = || -> anyhow::Result<Vec<Pid>> {
                 let living = folder.living(&cluster.nodes)?;
                 Ok(living.into_iter().map(|(_, pid)| pid).collect())
