@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import re
 import time
 
 import pytest
@@ -46,13 +45,6 @@ def terms(cluster):
     return [json.loads(cluster.ask(node, "/admin/status")[1])["term"] for node in NODES]
 
 
-def elections(cluster):
-    """The terms that have had a leader."""
-    return {
-        it for node in NODES for it in re.findall(r"leads node=\d term=(\d+)", cluster.log(node))
-    }
-
-
 def sends(client, queue, body=LARGE):
     try:
         return bool(client.send_message(QueueUrl=queue, MessageBody=body))
@@ -81,7 +73,7 @@ def served(tmp_path):
 @pytest.mark.parametrize("fault", FAULTS)
 def test_sends_at_the_regional_address_resume_after_a_fault_at_the_leader(served, fault):
     cluster, client, queue = served
-    leader, elections_before = cluster.leader(), elections(cluster)
+    leader, term = cluster.leader(), max(terms(cluster))
     inject(cluster.network, fault, [leader])
     began = time.monotonic()
     cluster.until(lambda: sends(client, queue), 10)
@@ -94,7 +86,7 @@ def test_sends_at_the_regional_address_resume_after_a_fault_at_the_leader(served
     heal(cluster.network)
     cluster.until(lambda: all(cluster.health(node) == 200 for node in NODES), 10)
     cluster.until(lambda: cluster.leader() not in (None, leader), 10)
-    assert len(elections(cluster) - elections_before) <= 2
+    assert max(terms(cluster)) <= term + 2
 
 
 def keep_sending(client, queue):

@@ -66,13 +66,13 @@ use crate::routing::reports::Reports;
 use crate::routing::route::Absence;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::slow_zones::{leaders, measurements};
-use crate::unreachable_leader;
 use crate::space::disk::DiskMonitor;
 use crate::space::slowdown::Slowdown;
 use crate::startup::Startup;
 use crate::statistics::partition_readings::PartitionReadings;
 use crate::status::context::StatusContext;
 use crate::status::settings_check;
+use crate::unreachable_leader;
 
 // The crate `admin` predicts the impact of faults without depending on `raft`, so its copies of these timings must match.
 const _: () = {

@@ -5,8 +5,7 @@
 //!
 //! 1. The probes of a majority have failed.
 //! 2. Another voter is reached by a majority. After a fault at all nodes there is none, so no election is held in vain.
-//! 3. No majority reaches this node for a while longer. So neither a short fault nor the end of a fault at all nodes
-//!    moves a leader.
+//! 3. No majority reaches this node for a while longer. So it does not give way when a fault at all nodes ends.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -85,6 +85,10 @@ pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
 /// others first have to notice that it is gone, also on busy machines, and may need several rounds.
 pub(crate) const STEP_DOWN_PAUSE: Scaled = Scaled(5_000);
 
+/// A deposed leader lets the other voters run first, for this long. They may have turned away because they cannot
+/// connect to it, and it would then win again, only to give way.
+pub(crate) const DEPOSED_PAUSE: Scaled = Scaled(2 * ELECTION_TIMEOUT.0);
+
 /// How long a candidate waits for votes in the first round. Each further round is twice as long, up to `MAX_DOUBLINGS`
 /// times.
 const FIRST_ROUND: Scaled = Scaled(150);

@@ -28,7 +28,7 @@
 //! | 16 | e-mail addresses can be subscribed, and stay pending; waiting messages are stored packed, and count with their packed size, or as dead letters if their queue has a redrive policy | 0.5.0 |
 //! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; subscriptions of functions need no confirmation; snapshots have parts for deleted queues and move tasks | 0.7.0 |
 //! | 18 | no leader reads from a lease, so followers replace a leader as soon as its process has ended; a send that a regional router repeats does not wait for the lease of its first attempt; every stored `Deny` of a queue applies to topics | 0.8.0 |
-//! | 19 | a leader that a majority cannot reach gives way; CreateQueue refuses an existing queue with other tags; a queue file can pair FIFO and standard queues for dead letters; a contract can gain properties in any of its objects, unless its readers would reject them | 0.9.0 |
+//! | 19 | a leader that a majority cannot reach gives way; routers on other machines must encrypt; CreateQueue refuses an existing queue with other tags; a queue file can pair FIFO and standard queues for dead letters; a contract can gain properties in any of its objects, unless its readers would reject them | 0.9.0 |
 //! | 20, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.

@@ -107,7 +107,11 @@ impl Group {
                 Transfer::SuccessorStopped
             }
             () = sleep(HAND_OVER_TIMEOUT) => {
-                tracing::warn!(successor, "no successor has confirmed the transfer of leadership in time");
+                tracing::warn!(
+                    group = self.id().0,
+                    successor,
+                    "the successor has not announced itself: it was not elected, or cannot reach this node"
+                );
                 Transfer::Failed
             }
         }

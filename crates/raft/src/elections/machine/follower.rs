@@ -15,7 +15,7 @@ use zonemq_world::millis;
 
 use super::{Action, Machine, Phase, Time, View};
 use crate::timing::{
-    CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT, MAX_ROUND_TRIP,
+    CANDIDATE_STAGGER, DEPOSED_PAUSE, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT, MAX_ROUND_TRIP,
     MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, pause_before,
 };
 use crate::types::NodeId;
@@ -104,9 +104,11 @@ impl Machine {
     }
 
     pub(super) fn follow(&mut self, view: &View, leader: Option<NodeId>) -> (Phase, Action) {
-        // In the Raft paper, a deposed leader waits for a whole timeout. With pre-votes, that is not needed.
-        if holds_paper_elections() && self.leader == Some(view.me) {
+        if self.leader == Some(view.me) && holds_paper_elections() {
+            // In the Raft paper, a deposed leader waits for one timeout, like any follower.
             self.last_heard = view.now;
+        } else if self.leader == Some(view.me) && leader.is_none() {
+            self.defer(view.now + DEPOSED_PAUSE.get());
         }
         if leader.is_some() && leader != self.leader {
             self.forget_failure();
