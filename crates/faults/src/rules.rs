@@ -177,8 +177,9 @@ impl FaultRules {
         (self.link(opener, listener).for_requests(), self.link(listener, opener).for_replies())
     }
 
-    /// Whether each of two nodes can connect to the other.
-    pub fn can_connect(&self, from: u64, to: u64) -> bool {
-        [self.link(from, to), self.link(to, from)].iter().all(|rule| rule.passage.is_open())
+    /// Whether `opener` can open a connection to `listener`, which needs both directions.
+    pub fn can_connect(&self, opener: u64, listener: u64) -> bool {
+        let (outbound, inbound) = self.connection(opener, listener);
+        outbound.passage.is_open() && inbound.passage.is_open()
     }
 }

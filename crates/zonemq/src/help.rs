@@ -54,7 +54,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("teaching", &["learn minority"]),
     ("teaching", &["sandbox power"]),
     ("scripts", &["play minority --without wait-for-commit"]),
-    ("faults", &["fault kill leader --for 10s", "fault partition 'a|b,c'", "fault isolate zone:b", "fault cut 'n1->n3'", "fault slow n1-n2 --latency 20ms", "fault half-open n1-n2", "fault refuse n1-n2", "fault slow-disk n2 --fsync 500ms", "fault throttled-disk all --bytes-per-second 2000000", "fault disk-full leader", "fault cut-clients zone:a", "fault lose-responses leader", "fault chaos redelivery orders", "fault fail-service dynamodb --for 30s", "fault pause n2", "fault resume n2", "fault restart n2", "fault undo 1", "fault heal", "fault status"]),
+    ("faults", &["fault kill leader --for 10s", "fault partition 'a|b,c'", "fault isolate zone:b", "fault cut 'n1->n3'", "fault slow n1-n2 --latency 20ms", "fault half-open n1-n2", "fault refuse 'all->leader'", "fault slow-disk n2 --fsync 500ms", "fault throttled-disk all --bytes-per-second 2000000", "fault disk-full leader", "fault cut-clients zone:a", "fault lose-responses leader", "fault chaos redelivery orders", "fault fail-service dynamodb --for 30s", "fault pause n2", "fault resume n2", "fault restart n2", "fault undo 1", "fault heal", "fault status"]),
     ("performance", &["bench mixed --clients 64 --duration 10s"]),
     ("scenarios", &["run leader-kill --report out.html"]),
     ("experiments", &["sweep retry-storm --set arrivals.attempts=1,2 --report out.html"]),

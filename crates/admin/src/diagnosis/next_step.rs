@@ -113,8 +113,8 @@ impl fmt::Display for NextStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             NextStep::Wait => f.write_str(
-                "Wait for elections and copies to end. If nothing changes, check the network between the nodes, and \
-                 read their logs.",
+                "Wait for elections and copies to end. If nothing changes, check that no firewall keeps the nodes \
+                 from connecting to each other's peer ports, and read their logs.",
             ),
             NextStep::FreeSpace => f.write_str(
                 "Enlarge the full disks, or receive and delete messages. If a disk has free space, check its inodes and \

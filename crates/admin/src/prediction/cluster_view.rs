@@ -118,7 +118,7 @@ impl ClusterView {
         rules
     }
 
-    /// Whether both nodes run, and can reach each other.
+    /// Whether both nodes run, and the first one can connect to the other. Only a firewall makes the order matter.
     pub fn connected(&self, one: u64, other: u64) -> bool {
         let links = self.links();
         let is_link_open = links.can_connect(one, other);
@@ -133,6 +133,17 @@ impl ClusterView {
         self.voters().filter(|other| self.connected(id, *other)).count()
     }
 
+    /// Whether a majority of the voters can connect to a node, including itself if it votes.
+    pub(super) fn is_reached(&self, id: u64) -> bool {
+        self.voters().filter(|other| self.connected(*other, id)).count() >= self.majority()
+    }
+
+    /// Whether the leader keeps its majority, but gives way because that cannot connect to it.
+    pub(super) fn has_unreachable_leader(&self) -> bool {
+        let has_successor = || self.ids().any(|id| self.can_be_elected(id) && self.is_reached(id));
+        self.leader.is_some_and(|leader| self.can_lead(leader) && !self.is_reached(leader)) && has_successor()
+    }
+
     /// Whether the node is a voter that reaches a majority.
     pub fn can_lead(&self, id: u64) -> bool {
         self.voters().any(|voter| voter == id) && self.reach(id) >= self.majority()
@@ -141,7 +152,7 @@ impl ClusterView {
     /// Whether the node can also win an election: its log is up to date, or the current leader can still update it.
     pub fn can_be_elected(&self, id: u64) -> bool {
         let is_old = self.node(id).is_some_and(|node| node.has_old_log);
-        self.can_lead(id) && (!is_old || self.leader.is_some_and(|leader| self.connected(id, leader)))
+        self.can_lead(id) && (!is_old || self.leader.is_some_and(|leader| self.connected(leader, id)))
     }
 
     /// Marks the nodes that lack committed entries. `logs` has the id, the last index and the commit index of each node
@@ -149,7 +160,7 @@ impl ClusterView {
     pub fn note_logs(&mut self, logs: &[(u64, u64, u64)]) {
         let committed = logs.iter().map(|(_, _, committed)| *committed).max();
         let is_old = |&&(id, last, _): &&(u64, u64, u64)| {
-            Some(last) < committed && self.leader.is_none_or(|leader| !self.connected(id, leader))
+            Some(last) < committed && self.leader.is_none_or(|leader| !self.connected(leader, id))
         };
         let old: Vec<u64> = logs.iter().filter(is_old).map(|(id, ..)| *id).collect();
         for node in &mut self.nodes {

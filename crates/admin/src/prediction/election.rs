@@ -9,7 +9,9 @@ const QUICK_VOTE_MILLIS: u64 = 100;
 
 /// A sentence that says how soon writes resume, once one of the candidates has won.
 pub(super) fn describe_election(after: &ClusterView, candidates: &[u64]) -> &'static str {
-    if is_noticed_late(after) {
+    if after.has_unreachable_leader() {
+        "when the leader has given way, within 8 s: it is heard, but the others cannot connect to it"
+    } else if is_noticed_late(after) {
         "after an election, which may take 4 s: the leader is heard, but hears nobody"
     } else if vote_millis(after, candidates) > QUICK_VOTE_MILLIS {
         "after an election, in some seconds: disks or links are slow, and so are votes"

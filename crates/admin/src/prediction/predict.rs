@@ -120,7 +120,11 @@ pub fn predict(
 }
 
 pub(super) fn leadership(after: &ClusterView, restarted: &[u64]) -> Leadership {
-    let candidates: Vec<u64> = after.ids().filter(|id| after.can_be_elected(*id)).collect();
+    let mut candidates: Vec<u64> = after.ids().filter(|id| after.can_be_elected(*id)).collect();
+    // A leader that no majority reaches gives way, if there is a node that a majority reaches.
+    if candidates.iter().any(|id| after.is_reached(*id)) {
+        candidates.retain(|id| after.is_reached(*id));
+    }
     // A leader with a full disk hands over if other nodes can accept sends.
     let hands_over = |id: u64| restarted.contains(&id) || (after.is_full(id) && accepts_sends(after));
     match after.leader {

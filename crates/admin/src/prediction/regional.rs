@@ -29,6 +29,7 @@ pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String
     let verb = match (&serving[..], after.leader) {
         ([], _) => return "The regional address has no node that could serve it.".to_owned(),
         ([only], Some(before)) if *only == before => "goes on with",
+        _ if after.has_unreachable_leader() => "stays with the leader until that gives way, and then moves to",
         _ => "moves within a second to",
     };
     format!("The regional address {verb} {}.", either(&serving))

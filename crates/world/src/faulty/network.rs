@@ -69,10 +69,8 @@ impl<N: Network, C: Random> FaultyNetwork<N, C> {
             return Ok(FaultyStream::plain(connect.await?));
         };
         if !faults.is_calm() {
-            let is_decided = |rules: &FaultRules| {
-                let (outbound, inbound) = rules.connection(me, peer);
-                outbound.passage == Passage::Refused || (outbound.passage.is_open() && inbound.passage.is_open())
-            };
+            let is_decided =
+                |rules: &FaultRules| rules.can_connect(me, peer) || rules.link(me, peer).passage == Passage::Refused;
             // The caller's deadline ends a wait that is too long.
             faults.wait_until(is_decided).await;
             let (outbound, inbound) = faults.read(|rules| rules.connection(me, peer));

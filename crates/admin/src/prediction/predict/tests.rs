@@ -49,6 +49,17 @@ fn leader_in_a_minority_is_replaced_and_its_clients_use_other_zones() {
 }
 
 #[test]
+fn leader_behind_a_firewall_gives_way_only_if_another_node_can_take_over() {
+    let firewall = [2, 3].map(|from| Effect::Link { from, to: 1, rule: LinkRule::passing(Passage::Refused) });
+    let after = cluster(3, Some(1)).with_effects(&firewall);
+    let (leadership, says) = predicted(&after);
+    assert_eq!(leadership, changes(&[2, 3]));
+    assert!(says.contains("has given way") && !says.contains("not served"), "{says}");
+    assert_eq!(predicted(&after.with_state(&[3], ProcessState::Down)).0, Leadership::Stays { leader: 1 });
+    assert_eq!(predicted(&cluster(3, Some(1)).with_effects(&firewall[..1])).0, Leadership::Stays { leader: 1 });
+}
+
+#[test]
 fn hub_of_a_star_leads_only_if_it_has_all_committed_entries() {
     let mut before = cluster(5, Some(1)).with_effects(&both_ways(&[5], &[1]));
     let star = [both_ways(&[1, 2], &[2, 3, 4]), both_ways(&[3], &[4])].concat();

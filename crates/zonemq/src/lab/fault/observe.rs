@@ -19,8 +19,8 @@ const MAX_RESPONSE_AGE: Duration = Duration::from_millis(250);
 const STABLE_AFTER: Duration = Duration::from_millis(700);
 /// After this time, which is several election timeouts, no new leader is expected any more.
 const NO_LEADER_TIMEOUT: Duration = Duration::from_millis(1500);
-/// The longest watch. It covers the 3 s after which silent connections are closed, and the election that follows.
-const MAX_DURATION: Duration = Duration::from_secs(7);
+/// The longest watch. It covers the time after which an unreachable leader has given way.
+const MAX_DURATION: Duration = Duration::from_secs(9);
 
 /// The leaders before and after a fault, compared with the prediction.
 #[derive(Clone, Debug, Serialize)]
