@@ -46,12 +46,15 @@ async fn replacing_every_node_under_load_causes_no_loss_and_no_client_errors() {
 async fn invalid_and_unsafe_membership_changes_are_rejected() {
     let cluster = TestCluster::start();
     let taken = cluster.api(2).to_string();
-    assert_join_is_refused(&cluster, ["--listen", &taken], &format!("n2 runs at {taken}"));
+    assert_join_is_refused(&cluster, ["--listen", &taken], &format!("cannot listen on {taken}"));
+    let by_name = format!("--advertise={}/localhost:1", taken.replace("127.0.0.1", "localhost"));
+    let behind_proxy = [&by_name, "--listen=127.0.0.1:0", "--listen-peers=127.0.0.1:0"];
+    assert_join_is_refused(&cluster, behind_proxy, &format!("n2 runs at {taken}"));
     assert_join_is_refused(&cluster, ["--advertise", "0.0.0.0:1/0.0.0.0:2"], "nobody can call 0.0.0.0:1");
     unsafe_membership_change_is_rejected_with_advice(&cluster).await;
 }
 
-fn assert_join_is_refused(cluster: &TestCluster, address: [&str; 2], why: &str) {
+fn assert_join_is_refused<const N: usize>(cluster: &TestCluster, address: [&str; N], why: &str) {
     let key = cluster.data().join("cluster.key").display().to_string();
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path().display().to_string();

@@ -22,12 +22,12 @@ const LOOKUP_PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from
 
 /// An address is in use, or does not belong to this machine.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen on {address}: {source}")]
+#[error("cannot listen on {address}: {error}")]
 pub struct ListenError {
     /// The address.
     pub address: SocketAddr,
     /// The error of the operating system.
-    pub source: io::Error,
+    pub error: io::Error,
 }
 
 /// Binds an address, and waits for a short time while it is in use.
@@ -38,7 +38,7 @@ pub async fn listen(world: &AnyWorld, address: SocketAddr) -> Result<AnyListener
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && Instant::now() < deadline => {
                 sleep(RETRY_PAUSE).await;
             }
-            bound => return bound.map_err(|source| ListenError { address, source }),
+            bound => return bound.map_err(|error| ListenError { address, error }),
         }
     }
 }

@@ -2,9 +2,14 @@
 //! that they cannot call would stay a member without data.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use futures_util::future::join;
+use tokio::time::timeout;
 use zonemq_admin::requests::NewNode;
-use zonemq_world::{Address, Host};
+use zonemq_world::{Address, Host, Network};
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Parses an address of a node that joins.
 pub(super) fn callable(text: &str) -> Result<Address, String> {
@@ -21,6 +26,22 @@ pub(super) fn check_reachable<'p>(address: &Address, peers: impl Iterator<Item =
         ));
     }
     Ok(())
+}
+
+/// Whether `address` is one of `others`, also under another name. A name that does not resolve in time equals only itself.
+pub(super) async fn is_one_of(network: &impl Network, address: &Address, others: [&Address; 2]) -> bool {
+    let resolve = async |it| timeout(LOOKUP_TIMEOUT, network.look_up(it)).await.ok().and_then(Result::ok);
+    for other in others.into_iter().filter(|it| it.port == address.port) {
+        if other == address {
+            return true;
+        }
+        if let (Some(ones), Some(others)) = join(resolve(address), resolve(other)).await
+            && ones.iter().any(|it| others.contains(it))
+        {
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]

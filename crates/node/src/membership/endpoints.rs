@@ -6,6 +6,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use zonemq_admin::diagnosis::diagnose;
@@ -16,9 +17,9 @@ use zonemq_edge::refusal::Refusal;
 use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses, NodeRole};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
-use zonemq_world::Address;
+use zonemq_world::{Address, World};
 
-use super::addresses::{callable, check_reachable};
+use super::addresses::{callable, check_reachable, is_one_of};
 use super::context::MembershipContext;
 use super::plan::{Change, MemberStatus, Plan, PlanError, plan};
 use crate::access::operator_request::OperatorRequest;
@@ -224,10 +225,10 @@ async fn check_unused(node: &MembershipContext, disk: u128, addresses: [&Address
     if members.iter().any(|member| is_same_disk(&member.id)) {
         return Ok(());
     }
-    for member in members.iter() {
-        let Some(address) = [&member.api, &member.peer].into_iter().find(|at| addresses.contains(at)) else {
-            continue;
-        };
+    let used: Vec<_> = members.iter().flat_map(|it| [(it, &it.api), (it, &it.peer)]).collect();
+    let network = node.world.network();
+    let matches = join_all(used.iter().map(|(_, at)| is_one_of(network, at, addresses))).await;
+    if let Some(((member, address), _)) = used.into_iter().zip(matches).find(|(_, is_match)| *is_match) {
         let id = member.id;
         let why = if node.peer_client.responds(member, &Inspection::NODE_STATE).await {
             format!("n{id} runs at {address}: give this node addresses of its own")

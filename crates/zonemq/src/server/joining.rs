@@ -8,10 +8,11 @@ use tracing::warn;
 use zonemq_admin::requests::NewNode;
 use zonemq_admin::responses::{Joined, PeerInfo};
 use zonemq_bench::Endpoint;
+use zonemq_edge::listener::listen;
 use zonemq_node::{FolderMark, Member};
 use zonemq_operator::{CallError, JoinError};
 use zonemq_world::real::RealWorld;
-use zonemq_world::{Address, Random, World};
+use zonemq_world::{Address, AnyWorld, Random, World};
 
 use crate::client::operator_request::SignedHttp;
 use crate::failure::Failure;
@@ -19,7 +20,7 @@ use crate::files::durable_file;
 use crate::files::identity::Identity;
 use crate::files::node_folder::{joined_file, marks, store_folder};
 use crate::local::cluster::{DEFAULT_PORT, PEER_PORT_OFFSET};
-use crate::server::args::NodeArgs;
+use crate::server::args::{NodeArgs, listens_at};
 use crate::server::peer_keys;
 
 /// The contents of the file in the node's folder.
@@ -141,6 +142,7 @@ async fn request_join(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined,
     let url = if join.contains("://") { join.to_owned() } else { format!("http://{join}") };
     let endpoint: Endpoint = url.parse().map_err(|error| Failure::Usage(format!("--join: {error}")))?;
     let [api, peer] = own_addresses(args, &url).await?;
+    check_ports([(args.listen, &api), (args.listen_peers, &peer)]).await?;
     let node =
         NewNode { disk: disk.to_owned(), zone: zone.to_owned(), api, peer, id: Some(args.id).filter(|id| *id != 0) };
     let mut transport = SignedHttp { root: key.root_key(), nodes: vec![endpoint], ca: args.ca.clone() };
@@ -168,6 +170,19 @@ async fn own_addresses(args: &NodeArgs, url: &str) -> Result<[String; 2], Failur
         None => local_address(url).await?,
     };
     Ok([port, peer_port].map(|port| SocketAddr::new(ip, port).to_string()))
+}
+
+/// Fails unless this node can listen on both of its addresses, each with its option if that is given. After the join,
+/// a node that cannot start would stay a member.
+async fn check_ports(addresses: [(Option<SocketAddr>, &str); 2]) -> Result<(), Failure> {
+    let world = AnyWorld::new(RealWorld::new());
+    let mut listeners = Vec::new();
+    for (given, advertised) in addresses {
+        let advertised = advertised.parse().with_context(|| format!("{advertised} is not an address"))?;
+        let listener = listen(&world, given.unwrap_or_else(|| listens_at(&advertised))).await;
+        listeners.push(listener.map_err(|error| Failure::Usage(error.to_string()))?);
+    }
+    Ok(())
 }
 
 /// The local address of a connection to the cluster.
