@@ -76,6 +76,7 @@ mod types;
 pub use applied::EntryEvents;
 pub use batching::batch::{Attached, PendingReply, ProposeError};
 pub use clock::queue_time::QueueTime;
+pub use clock::wall_clock::MAX_CLOCK_OFFSET;
 pub use disk_times::ReportedDiskTimestamps;
 pub use elections::leadership::Leadership;
 pub use group::{Group, GroupError, StopReason};

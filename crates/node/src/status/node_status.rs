@@ -7,16 +7,14 @@ use axum::extract::State;
 use serde::Serialize;
 use zonemq_admin::memory::MemoryUse;
 use zonemq_admin::responses::{ReplicaCopy, Status, StatusMember};
-use zonemq_raft::{CopyState, Role};
+use zonemq_raft::{CopyState, MAX_CLOCK_OFFSET, Role};
+use zonemq_world::millis;
 
 use super::context::StatusContext;
 use super::queue_groups::{lacks_data, queue_groups};
 use super::replicas::{QueueNames, replicas, spread_queues};
 use crate::config::Member;
 use crate::space::memory::MemoryReports;
-
-/// A queue time that is ahead is reported from a minute on, like one that is behind.
-const MAX_UNREPORTED_LEAD_MILLIS: i64 = 60_000;
 
 pub(crate) fn status_of(node: &StatusContext) -> Status {
     let config = &node.config;
@@ -47,7 +45,8 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
     };
     let lags = node.groups.replicas().filter_map(|it| it.group.time().large_lag());
     let offsets = node.groups.replicas().filter_map(|it| it.group.time().wall_clock_ahead_millis());
-    let lead_millis = offsets.min().filter(|it| *it < -MAX_UNREPORTED_LEAD_MILLIS).map(i64::unsigned_abs);
+    let lead_millis = offsets.min().and_then(|it| u64::try_from(it.saturating_neg()).ok());
+    let lead_millis = lead_millis.filter(|it| *it > millis(MAX_CLOCK_OFFSET));
     Status {
         cluster: config.cluster.clone(),
         cluster_fingerprint: node.dispatcher.peers.cluster_id().map(|id| (id >> 96) as u32),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// A wall clock is reported if it differs from the queue time by more than this.
-pub(crate) const MAX_CLOCK_OFFSET: Duration = Duration::from_mins(1);
+pub const MAX_CLOCK_OFFSET: Duration = Duration::from_mins(1);
 
 /// Logs that the clock is wrong by this many seconds, or right again.
 pub(super) fn log_offset(is_ahead: bool, seconds: u64, is_far: bool) {
