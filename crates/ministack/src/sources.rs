@@ -29,7 +29,6 @@ const SOURCES: &[(&str, &str)] = sources![
     "lines.py",
     "main.py",
     "mappings.py",
-    "open_messages.py",
     "outbox.py",
     "patches.py",
     "pinned_version.py",

@@ -79,7 +79,14 @@ impl Delivery {
             }
             let count = event::count_fitting(&records);
             let call = self.function.call(event::event(&records[..count]), limit, turn);
-            let (called, due_at) = self.keep_hidden(queue, &records, received_at, call).await;
+            let (called, due_at) = tokio::select! {
+                called = self.keep_hidden(queue, &records, received_at, call) => called,
+                () = self.until_abandoned(), if self.function.is_trusted => {
+                    // `MiniStack` stops next, so the messages need not wait for their timeout after its next start.
+                    let _ = self.queue.hide(queue, &records, Duration::ZERO).await;
+                    break;
+                }
+            };
             let (outcome, mut remarks) = match called {
                 Ok(response) => {
                     let ids: BTreeSet<&str> = records[..count].iter().map(|it| it.id.as_str()).collect();
@@ -298,6 +305,11 @@ impl Delivery {
     pub(crate) async fn until_stopped(&self) {
         // An error means that the sender is gone, which stops the trigger too.
         let _ = self.stop.clone().wait_for(|it| *it).await;
+    }
+
+    /// Resolves when the sender of `stop` is gone.
+    async fn until_abandoned(&self) {
+        let _ = self.stop.clone().wait_for(|_| false).await;
     }
 
     pub(crate) fn is_stopped(&self) -> bool {

@@ -64,7 +64,8 @@ impl Trigger {
     }
 
     /// Delivers messages until `stop` is true or its sender is gone, and then until the open calls have ended. No
-    /// failure ends the trigger: failures are reported to `notices`.
+    /// failure ends the trigger: failures are reported to `notices`. Once the sender is gone, the open calls of a
+    /// trusted server are abandoned, and their messages become visible.
     pub async fn run(self, stop: watch::Receiver<bool>, notices: mpsc::Sender<Notice>) -> Totals {
         let mut description = Arc::new(self.description);
         let delivery = Arc::new(Delivery {

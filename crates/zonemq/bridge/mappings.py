@@ -23,7 +23,6 @@ from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in,
 from functions import IS_ERROR_REPORTED, find, is_served
 from gate import Response
 from lines import Lines
-from open_messages import OpenMessages
 from patches import Patches, imported_service, service
 from stacks import Created, ResourceTypes, is_true
 from state import State
@@ -114,12 +113,11 @@ def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
 
 
 class Readers(NamedTuple):
-    """The parts of the bridge that handle batches and hold their messages."""
+    """The parts of the bridge that handle batches, and save their changes."""
 
     queues: CallQueues
     calls: AsyncCalls
     pipes: queue_pipes.QueuePipes
-    open_messages: OpenMessages
     state: State | None
 
 
@@ -280,16 +278,15 @@ class Mappings:
         IS_ERROR_REPORTED.set(True)
         records, state = event["Records"], self._readers.state
         changes = state and state.changes
-        with self._readers.open_messages.during_call(records):
-            if is_for_async_calls(mapping):
-                result, remarks = self._readers.calls.run(function, *records)
-            elif "Pipe" in mapping:
-                result, remarks = self._readers.pipes.run(mapping, records)
-            else:
-                result, remarks = self._filter_and_call(mapping, function, records)
-            # The response lets the trigger delete, so the call's changes must be saved first.
-            if state and state.changes != changes and not state.commit():
-                result, remarks = failure("StateNotSaved", "MiniStack cannot save its state"), {}
+        if is_for_async_calls(mapping):
+            result, remarks = self._readers.calls.run(function, *records)
+        elif "Pipe" in mapping:
+            result, remarks = self._readers.pipes.run(mapping, records)
+        else:
+            result, remarks = self._filter_and_call(mapping, function, records)
+        # The response lets the trigger delete, so the call's changes must be saved first.
+        if state and state.changes != changes and not state.commit():
+            result, remarks = failure("StateNotSaved", "MiniStack cannot save its state"), {}
         payload = result.get("body")
         if isinstance(payload, str) and result.get("raw_payload"):
             payload = payload.encode()

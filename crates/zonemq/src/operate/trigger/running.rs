@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::num::NonZero;
+use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -21,6 +22,8 @@ use crate::terminal::output::print_error;
 
 /// The time for open calls when a server stops. Docker kills a container after twice as long.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
+/// The time in which the triggers of `MiniStack` release the messages of the calls that they abandon.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How triggers reach a cluster: SQS for messages, and the nodes for reports.
 #[derive(Clone)]
@@ -83,6 +86,7 @@ pub(crate) struct Triggers {
     reports: watch::Sender<Reports>,
     poster: Poster,
     is_quiet: bool,
+    is_of_ministack: bool,
 }
 
 /// Running triggers. They are cancelled if this is dropped.
@@ -92,6 +96,7 @@ pub(crate) struct Running {
     /// Stops after the triggers, so that it posts their last calls.
     poster: (watch::Sender<bool>, JoinSet<()>),
     reports: watch::Sender<Reports>,
+    is_of_ministack: bool,
 }
 
 /// The totals and the final states of triggers that have stopped.
@@ -155,7 +160,7 @@ impl Triggers {
         }
         let reports = watch::Sender::new(Reports::of(functions.into_iter()));
         let poster = Poster::new(connection.client.clone(), &connection.nodes, reports.clone());
-        Ok(Triggers { all, reports, poster, is_quiet: false })
+        Ok(Triggers { all, reports, poster, is_quiet: false, is_of_ministack: connection.caller.is_some() })
     }
 
     /// Prints nothing if `is_quiet`, and leaves the warnings in the [`Outcome`].
@@ -188,7 +193,7 @@ impl Triggers {
             };
             tasks.spawn(async { tokio::join!(trigger.run(stop, sender), passing_on).0 });
         }
-        Running { stop, tasks, poster, reports: self.reports }
+        Running { stop, tasks, poster, reports: self.reports, is_of_ministack: self.is_of_ministack }
     }
 }
 
@@ -196,10 +201,15 @@ impl Running {
     /// Stops receiving, and waits for the open calls until the `limit`.
     pub(crate) async fn stop(self, limit: impl Future<Output = ()>) -> Outcome {
         self.stop.send_replace(true);
+        let mut tasks = pin!(self.tasks.join_all());
         let finished = tokio::select! {
-            finished = self.tasks.join_all() => Some(finished),
+            finished = &mut tasks => Some(finished),
             () = limit => None,
         };
+        drop(self.stop);
+        if finished.is_none() && self.is_of_ministack {
+            let _ = tokio::time::timeout(RELEASE_TIMEOUT, tasks).await;
+        }
         let (stop, poster) = self.poster;
         stop.send_replace(true);
         poster.join_all().await;
