@@ -94,7 +94,7 @@ fn unavailable(service: &str) -> (StatusCode, &'static str) {
 
 impl Forwarding<'_> {
     /// Checks the caller, and returns the other emulator's response. Errors are encoded in a form that SDKs can show.
-    pub async fn forward(&self, caller: IpAddr, request: Request<Body>) -> Response<Body> {
+    pub async fn forward(&self, caller: IpAddr, mut request: Request<Body>) -> Response<Body> {
         let head = head_of(&request);
         let error = |status, code, why: String| OtherService::error(&head, status, code, &why).map(Body::from);
         let refused = |why| error(StatusCode::FORBIDDEN, "AccessDenied", why);
@@ -103,6 +103,9 @@ impl Forwarding<'_> {
         }
         if let Err(why) = self.check_caller(caller) {
             return refused(why.to_owned());
+        }
+        if self.to.is_bridge() {
+            append_caller(request.headers_mut(), caller);
         }
         let is_emulator_path = ["/_", "/moto-api/"].iter().any(|it| head.uri().path().starts_with(it));
         let default_service = if is_emulator_path { "" } else { "s3" };
@@ -191,6 +194,16 @@ impl Forwarding<'_> {
         // The HTTP version belongs to each hop, so the emulator's version is not passed on.
         *response.version_mut() = axum::http::Version::default();
         Ok(response)
+    }
+}
+
+/// Appends the caller to `X-Forwarded-For`, as API Gateway does. An API behind the bridge takes its `sourceIp` from there.
+fn append_caller(headers: &mut HeaderMap, caller: IpAddr) {
+    let name = HeaderName::from_static("x-forwarded-for");
+    let earlier = headers.get_all(&name).into_iter().filter_map(|it| it.to_str().ok()).map(str::to_owned);
+    let all: Vec<String> = earlier.chain([caller.to_canonical().to_string()]).collect();
+    if let Ok(value) = all.join(", ").parse() {
+        headers.insert(name, value);
     }
 }
 
