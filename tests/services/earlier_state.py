@@ -2,7 +2,8 @@
 
     ZONEMQ_BIN=PROGRAM python tests/services/earlier_state.py 0.8.0
 
-The MiniStack of that release must be in `PATH`.
+The MiniStack of that release must be in `PATH`. `0.8.0-ignored` packs a stack whose properties that
+release has ignored.
 """
 
 import datetime
@@ -12,6 +13,7 @@ import tarfile
 import tempfile
 
 from application import FORWARD, WITH_MINISTACK, Cluster, arn_of, filtered, resource, table
+from guarded_api import AUTHORIZER, guarded_api
 
 ARCHIVES = pathlib.Path(__file__).resolve().parents[1] / "earlier-data"
 ROLE = "arn:aws:iam::000000000000:role/any"
@@ -20,6 +22,42 @@ ITEM = {"id": {"S": "old"}, "__bytes__": {"S": "text"}}
 # These files are written anew at each start, or contain paths of the machine.
 LOGS = ("/functions.log", "/ministack.log", "/node.log", "/router.log")
 LEFT_OUT = (*LOGS, ".lock", ".pid", "/bridge", "/tmp")
+ARN = "arn:aws:{}:us-east-1:000000000000:{}".format
+# Resources that are now refused, each by a word of its refusal.
+IGNORED = {
+    "AlarmActions": resource(
+        "CloudWatch::Alarm",
+        AlarmName="deep",
+        AlarmActions=[ARN("lambda", "function:guard")],
+        Namespace="AWS/SQS",
+        MetricName="ApproximateNumberOfMessagesVisible",
+        Dimensions=[{"Name": "QueueName", "Value": "other"}],
+        Statistic="Maximum",
+        Period=60,
+        EvaluationPeriods=1,
+        Threshold=0,
+        ComparisonOperator="GreaterThanThreshold",
+    ),
+    "DataProtectionPolicy": resource("SNS::Topic", DataProtectionPolicy={"Name": "cards"}),
+    "DurableConfig": resource(
+        "Lambda::Function",
+        Code={"ZipFile": FORWARD},
+        Role=ROLE,
+        DurableConfig={"ExecutionTimeout": 60},
+    ),
+    "kinesis": resource(
+        "Events::Rule",
+        Name="shop",
+        EventPattern={"source": ["shop"]},
+        Targets=[{"Id": "first", "Arn": ARN("kinesis", "stream/shop")}],
+    ),
+    "Policy": resource("ApiGateway::RestApi", Name="private", Policy={"Version": "2012-10-17"}),
+    "sms": resource("SNS::Topic", Subscription=[{"Protocol": "sms", "Endpoint": "+15550100"}]),
+}
+
+
+def ignored():
+    return IGNORED | guarded_api("function", {"responseParameters": {"200": {"a": "b"}}})
 
 
 def shop(release, **changed):
@@ -70,6 +108,11 @@ def shop(release, **changed):
 
 
 def use(app, release):
+    if release.endswith("ignored"):
+        app.queue("work")
+        app.function("guard", AUTHORIZER)
+        app.deploy(ignored())
+        return
     app.deploy(shop(release))
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
     app.scheduler.create_schedule(

@@ -73,7 +73,7 @@ def main():
     outbox = Outbox(zonemq, None)
     offered = {"sqs": stand_ins.of_sqs(zonemq, outbox), "sns": stand_ins.of_sns(zonemq, outbox)}
     sources = "".join(it.read_text() for it in BRIDGE.glob("*.py"))
-    private = set(re.findall(r'(?:(?<!self)\.|")(_[A-Za-z]\w+)', sources))
+    private = set(re.findall(r'(?:(?<!self)\.|"|(?<!def) )(_[A-Za-z]\w+)', sources))
     uses, names = set(), []
     for path in sorted(PACKAGE.rglob("*.py")):
         file, tree = str(path.relative_to(PACKAGE)), ast.parse(path.read_text())

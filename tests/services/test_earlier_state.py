@@ -1,16 +1,19 @@
 """The state of MiniStack that an earlier release has saved opens whole, and its stack works."""
 
+import copy
 import datetime
 import json
 import shutil
 import tarfile
 
 import pytest
-from application import filtered
-from earlier_state import ARCHIVES, ITEM, ROLE, shop
+from application import filtered, resource
+from earlier_state import ARCHIVES, IGNORED, ITEM, ROLE, ignored, shop
+from harness import fetch
 
 ALL_RELEASES = pytest.mark.parametrize("release", ["0.7.0", "0.8.0"])
 LENIENT_RELEASE = pytest.mark.parametrize("release", ["0.7.0"])
+IGNORING_RELEASE = pytest.mark.parametrize("release", ["0.8.0-ignored"])
 
 
 @pytest.fixture
@@ -61,7 +64,7 @@ def test_its_stack_works_is_updated_and_is_destroyed(cluster, app, release):
 
 
 @ALL_RELEASES
-def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
+def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app, release):
     # If the recorded schedule fired again, it would do so before this new one.
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
     app.scheduler.create_schedule(
@@ -71,7 +74,9 @@ def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
         Target={"Arn": app.queue("due"), "RoleArn": ROLE, "Input": "18"},
     )
     assert app.events_in("due") == [18]
-    assert len(list(cluster.data.glob("ministack/state/state-*.json"))) == 1
+    # Only the file of another version of MiniStack is converted, and needs a copy.
+    copies = [it.name for it in cluster.data.glob("ministack/state/state-*.json")]
+    assert copies == {"0.7.0": ["state-1.5.33.json"], "0.8.0": []}[release]
 
 
 @LENIENT_RELEASE
@@ -98,3 +103,42 @@ def test_a_queue_keeps_its_messages_when_a_property_that_is_now_refused_is_remov
     app.send("piped", "17")
     app.deploy(shop(release, Piped=lambda _: {"QueueName": "piped"}), "update")
     assert app.events_in("piped") == [17]
+
+
+@LENIENT_RELEASE
+def test_a_filter_that_is_not_valid_fails_no_update_while_it_stays(app, release):
+    smaller = dict.fromkeys(("LooseOfQueue", "LooseOfStream"), lambda it: it | {"BatchSize": 5})
+    app.deploy(shop(release, LoosePipe=lambda it: it | {"Description": "a"}, **smaller), "update")
+
+
+@IGNORING_RELEASE
+def test_a_route_whose_authorizer_was_ignored_is_closed_until_it_is_deployed_again(cluster, app):
+    (api,) = app.apigatewayv2.get_apis()["Items"]
+
+    def status(route, **headers):
+        return fetch(f"{app.endpoint}/_aws/execute-api/{api['ApiId']}/{route}", b"1", headers)[0]
+
+    assert [status("guarded"), status("guarded", Authorization="right")] == [403, 403]
+    assert app.is_empty("work") and status("open") == 200
+    app = cluster.restart()
+    assert status("guarded", Authorization="right") == 403
+    app.deploy(ignored(), "update")
+    assert [status("guarded"), status("guarded", Authorization="right")] == [401, 200]
+
+
+@IGNORING_RELEASE
+def test_an_ignored_property_fails_no_update_rollback_or_delete(app):
+    tagged = copy.deepcopy(ignored())
+    for name in IGNORED:
+        tagged[name]["Properties"]["Tags"] = [{"Key": "team", "Value": "shop"}]
+    app.deploy(tagged, "update")
+    targets = IGNORED["kinesis"]["Properties"]["Targets"]
+    app.events.put_targets(Rule="shop", Targets=[targets[0] | {"Input": "17"}])
+
+    mended = copy.deepcopy(tagged)
+    for name, it in {"kinesis": "Targets", "sms": "Subscription", "Policy": "Policy"}.items():
+        del mended[name]["Properties"][it]
+    mended["Last"] = resource("SQS::Queue", DelaySeconds=901) | {"DependsOn": list(tagged)}
+    assert "DelaySeconds" in app.fails_to_deploy(mended, "update")
+    assert app.events.list_targets_by_rule(Rule="shop")["Targets"][0]["Arn"] == targets[0]["Arn"]
+    app.destroy()

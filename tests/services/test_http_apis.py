@@ -7,6 +7,7 @@ import urllib.request
 
 import pytest
 from application import resource
+from guarded_api import AUTHORIZER, SCHEMES, guarded_api, url_of
 from harness import fetch
 
 
@@ -112,3 +113,31 @@ def test_an_openapi_body_can_share_its_integration_and_allow_other_origins(app):
     with urllib.request.urlopen(preflight) as response:
         assert response.headers["Access-Control-Allow-Origin"]
     assert post(f"{url}/orders", "17")[0] == 200 and app.events_in("work") == [17]
+
+
+@pytest.mark.parametrize(("scheme", "status"), [("function", 401), ("jwt", 401), ("iam", 403)])
+def test_only_an_open_route_stores_a_message_without_credentials(app, scheme, status):
+    app.queue("work")
+    url = url_of(app, guarded_api(scheme))
+    assert post(f"{url}/guarded", "1")[0] == status and app.is_empty("work")
+    assert post(f"{url}/open", "2")[0] == 200 and app.events_in("work") == [2]
+
+
+def test_a_function_decides_who_gets_in_and_its_context_can_be_mapped(app):
+    app.queue("work")
+    app.function("guard", AUTHORIZER)
+    body = '["${context.authorizer.tenant}", "${context.identity.sourceIp}"]'
+    url = url_of(app, guarded_api("function", MessageBody=body)) + "/guarded"
+    assert post(url, "", Authorization="wrong")[0] == 403 and app.is_empty("work")
+    assert post(url, "", Authorization="right", **{"X-Forwarded-For": "192.0.2.1"})[0] == 200
+    assert app.events_in("work") == [["north", "127.0.0.1"]]
+
+
+def test_an_update_adds_and_removes_an_authorizer(app):
+    app.queue("work")
+    url = url_of(app, guarded_api("NONE"))
+    for scheme in SCHEMES:
+        app.deploy(guarded_api(scheme), "update")
+        assert post(f"{url}/guarded", "1")[0] in (401, 403)
+    app.deploy(guarded_api("NONE"), "update")
+    assert post(f"{url}/guarded", "2")[0] == 200 and app.events_in("work") == [2]

@@ -123,7 +123,7 @@ REFUSED = {
     "same type": resource("SQS::Queue", FifoQueue=True, RedrivePolicy=POLICY),
     "Unknown Attribute FifoQueue": resource("SQS::Queue", FifoQueue=False),
     "does not exist": resource("SQS::QueuePolicy", Queues=["/000000000000/no"], PolicyDocument={}),
-    "not to arn:aws:logs": resource("Pipes::Pipe", Source=WORK, Target="arn:aws:logs:::log-group"),
+    "Target=arn:aws:logs": resource("Pipes::Pipe", Source=WORK, Target="arn:aws:logs:::log-group"),
     "SQS-PurgeQueue": resource("ApiGatewayV2::Integration", IntegrationSubtype="SQS-PurgeQueue"),
 }
 
@@ -142,14 +142,6 @@ def test_a_failed_update_is_taken_back_whole(server, app):
     (topic,) = app.sns.list_topics()["Topics"]
     assert app.sns.get_topic_attributes(**topic)["Attributes"]["DisplayName"] == "News"
     assert server.new_warnings()
-
-
-def test_a_text_message_is_left_out_with_one_line(server, app):
-    texts = subscription(Protocol="sms", Endpoint="+15550100")
-    app.deploy({"News": SHOP["News"], "Texts": texts})
-    (line,) = server.new_warnings()
-    assert "+15550100 is left out" in line
-    app.destroy()
 
 
 @pytest.mark.parametrize("kind", ["Queue", "Topic", "Subscription"])

@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 from application import WITH_MINISTACK, Cluster, Server, eventually, under_with
+from harness import fetch
 
 from shop import Shop
 
@@ -61,6 +62,17 @@ def test_an_http_api_and_pipes_are_deployed_work_and_are_updated_and_destroyed(
         shop.destroy()
         assert shop.app.names() == shop.app.pipes.list_pipes()["Pipes"] == []
         assert server.new_warnings() == []
+
+
+def test_each_authorizer_of_sam_guards_the_queue(tmp_path):
+    with Server(tmp_path) as server:
+        shop = Shop("sam", server.endpoint, tmp_path, "guarded.yaml")
+        shop.deploy()
+        url = shop.outputs["Url"]
+        statuses = {it: fetch(f"{url}/{it}", b"1")[0] for it in ("function", "jwt", "iam")}
+        assert statuses == {"function": 401, "jwt": 401, "iam": 403} and shop.app.is_empty("work")
+        assert fetch(f"{url}/function", b"1", {"Authorization": "right"})[0] == 200
+        assert shop.app.events_in("work") == [["north", "127.0.0.1"]]
 
 
 def test_the_application_of_the_cdk_is_still_there_after_a_restart(tmp_path):

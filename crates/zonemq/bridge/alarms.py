@@ -13,12 +13,13 @@ from typing import Any, NoReturn
 
 from ministack.core.responses import request_scope
 
+import refusals
 from client import Json, RefusedError, UnavailableError, Zonemq
 from lines import Lines
 from patches import Patches, service
 from stacks import Created, ResourceTypes
 
-NAMESPACE = "AWS/SQS"
+ALARM, NAMESPACE = "AWS::CloudWatch::Alarm", "AWS/SQS"
 # zonemq records the queues this often.
 INTERVAL_SECONDS = 5
 COMPARISONS = {
@@ -66,11 +67,14 @@ def as_plain_alarm(properties: Json) -> Json:
     return others | plain
 
 
-def refuse_math(
+def put_if_known(
     put: Callable[..., Any], form: Json, given: Json, is_cbor: bool, is_json: bool = False
 ) -> Any:
     cloudwatch = service("cloudwatch")
     try:
+        name = (given or {}).get("AlarmName") or cloudwatch._p(form, "AlarmName")
+        stored = cloudwatch._alarms.get(name) or cloudwatch._composite_alarms.get(name)
+        refusals.check(ALARM, given or form, stored)
         as_plain_alarm(given or {"Metrics": cloudwatch._query_metric_data_queries(form, "Metrics")})
     except ValueError as error:
         return cloudwatch._error("ValidationError", str(error), 400, is_json, is_cbor)
@@ -90,9 +94,10 @@ class Alarms:
     ) -> None:
         self._zonemq, self._lines = zonemq, lines
         patches.after_import("services.cloudwatch")(self._start)
-        patches.replace("services.cloudwatch", "_put_metric_alarm")(refuse_math)
+        for name in ("_put_metric_alarm", "_put_composite_alarm"):
+            patches.replace("services.cloudwatch", name)(put_if_known)
         patches.replace("services.cloudwatch", "_dispatch_alarm_actions")(notify)
-        types.around("AWS::CloudWatch::Alarm")(self._put_of_stack)
+        types.around(ALARM)(self._put_of_stack)
 
     def _put_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
         properties = as_plain_alarm(properties)

@@ -19,11 +19,6 @@ BODY = "$request.body"
 TEXTS = ("QueueUrl", "MessageBody", "DelaySeconds", "MessageGroupId", "MessageDeduplicationId")
 
 
-def check_subtype(subtype: str) -> None:
-    if subtype.startswith("SQS-") and subtype != SUBTYPE:
-        raise ValueError(f"An HTTP API can call SQS only with {SUBTYPE}, and not with {subtype}")
-
-
 def with_body(resolve: Callable[..., Any], expression: str, **request: Any) -> Any:
     """Resolves `$request.body` and paths into it, which MiniStack does not support."""
     if not expression.startswith(BODY) or BODY not in request["context_vars"]:
@@ -46,18 +41,25 @@ def as_form(given: Json) -> bytes:
 
 
 def parameters_of(integration: Json, request: tuple[Any, ...], authorizer: Json) -> Json:
-    """The values of the parameter mappings."""
+    """The values of the parameter mappings. `known_properties.py` lists their variables."""
     api, stage, path, method, headers, body, query, route, path_parameters = request
     apis, now = service("apigateway"), time.time()
-    context = {
+    of_function = authorizer.get("authorizer_lambda_context") or {}
+    context = {f"authorizer.{name}": as_text(it) for name, it in of_function.items()} | {
         BODY: body,
         "request.path": path,
         "accountId": Scope.current().account,
         "apiId": api,
         "authorizer.jwt.claims": authorizer.get("authorizer_claims"),
-        "authorizer.lambda": authorizer.get("authorizer_lambda_context"),
+        "authorizer.lambda": of_function,
+        "domainName": headers.get("host"),
+        "domainPrefix": api,
         "httpMethod": method,
+        # zonemq appends its caller to this header.
+        "identity.sourceIp": headers.get("x-forwarded-for", "").rpartition(" ")[2],
+        "identity.userAgent": headers.get("user-agent"),
         "path": path if stage == "$default" else f"/{stage}{path}",
+        "protocol": "HTTP/1.1",
         "requestId": str(uuid.uuid4()),
         "requestTime": time.strftime("%d/%b/%Y:%H:%M:%S +0000", time.gmtime(now)),
         "requestTimeEpoch": int(now * 1000),
@@ -76,17 +78,15 @@ def install(patches: Patches, zonemq: Zonemq) -> None:
 
     @patches.replace(PROVISIONERS, "_apigw_v2_integration_props")
     def with_subtype(original: Callable[[Json], Json], properties: Json) -> Json:
-        check_subtype(subtype := properties.get("IntegrationSubtype", ""))
-        return original(properties) | {"integrationSubtype": subtype or None}
+        return original(properties) | {"integrationSubtype": properties.get("IntegrationSubtype")}
 
     @patches.replace("services.apigateway", "_invoke_lambda_proxy")
     async def send(
         call_function: Callable[..., Awaitable[Any]], integration: Json, *request: Any, **named: Any
     ) -> Any:
-        if not (subtype := integration.get("integrationSubtype") or "").startswith("SQS-"):
+        if integration.get("integrationSubtype") != SUBTYPE:
             return await call_function(integration, *request, **named)
         try:
-            check_subtype(subtype)
             form = as_form(given := parameters_of(integration, request, named))
         except (AttributeError, RecursionError, ValueError) as error:
             refusal = json.dumps({"message": f"Bad Request: {error}"}).encode()

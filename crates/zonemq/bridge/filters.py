@@ -18,11 +18,8 @@ def patterns_in(settings: Json) -> list[str]:
 
 def mistake_in(settings: Json) -> str | None:
     for pattern in patterns_in(settings):
-        if (
-            why := service("eventbridge")._event_pattern_error(pattern)
-            if pattern
-            else "it is empty"
-        ):
+        why = service("eventbridge")._event_pattern_error(pattern) if pattern else "it is empty"
+        if why:
             return f"Invalid filter pattern definition: {why}"
     return None
 

@@ -50,11 +50,8 @@ def is_served(mapping: Json, lines: Lines) -> bool:
         problem = f"MiniStack cannot run {runtime}. Serve it yourself, and use `zonemq trigger`"
     if problem:
         mapping["LastProcessingResult"] = f"PROBLEM: {problem}"
-        name, source = (
-            config["FunctionName"],
-            name_in(mapping["EventSourceArn"].split("/stream/")[0]),
-        )
-        lines.warn_once(f"the function {name} takes no messages from {source}: {problem}")
+        name, source = config["FunctionName"], mapping["EventSourceArn"].split("/stream/")[0]
+        lines.warn_once(f"the function {name} takes no messages from {name_in(source)}: {problem}")
     return not problem
 
 

@@ -13,17 +13,17 @@ from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
 
 from ministack.core.concurrency import run_reentrant
-from ministack.core.responses import error_response_json
 
 import filters
 import queue_pipes
 from async_calls import AsyncCalls, failure
 from call_queues import CallQueues
-from client import Json, RefusedError, Scope, UnavailableError, Zonemq, name_in, url_of_queue
+from client import Json, Scope, Zonemq, name_in, url_of_queue
 from functions import IS_ERROR_REPORTED, find, is_served
 from gate import Response
 from lines import Lines
 from patches import Patches, imported_service, service
+from refusals import unless_stored
 from stacks import Created, ResourceTypes, is_true
 from state import State
 
@@ -169,21 +169,13 @@ class Mappings:
                 f"{timeout} seconds"
             )
 
-    def _refusal(self, mapping: Json) -> Any:
-        try:
-            self._check(mapping)
-        except (ValueError, RefusedError) as error:
-            return error_response_json("InvalidParameterValueException", str(error))
-        except UnavailableError as error:
-            return error_response_json("ServiceException", str(error), 500)
-        return None
-
     def _create(self, create: Callable[..., Any], given: Json) -> Any:
-        return self._refusal(given) or create(given)
+        unless_stored(self._check, given)
+        return create(given)
 
     def _update(self, update: Callable[..., Any], uuid: str, given: Json) -> Any:
-        current = service("lambda_svc")._esms.get(uuid, {})
-        return self._refusal(current | given) or update(uuid, given)
+        unless_stored(self._check, service("lambda_svc")._esms.get(uuid, {}) | given)
+        return update(uuid, given)
 
     async def _handle(self, handle: Callable[..., Awaitable[Any]], *request: Any) -> Any:
         """Delays the response to a change of a mapping until its old trigger has stopped."""
@@ -193,7 +185,7 @@ class Mappings:
         return response
 
     def _put_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
-        self._check(properties)
+        unless_stored(self._check, properties)
         mappings = service("lambda_svc")._esms
         earlier = {
             it["UUID"]: (it["EventSourceArn"], it["FunctionArn"]) for it in mappings.values()

@@ -10,6 +10,7 @@ from stacks import (
     Created,
     ResourceTypes,
     as_text,
+    attributes_in,
     changes,
     generated_name,
     is_true,
@@ -30,12 +31,8 @@ DEFAULTS = {
     "SqsManagedSseEnabled": "true",
     "VisibilityTimeout": "30",
 }
-
-
-def attributes_in(properties: Json) -> Json:
-    """The queue attributes that an update can change. zonemq itself refuses unknown ones."""
-    fixed = ("QueueName", "FifoQueue", "Tags")
-    return {name: as_text(it) for name, it in properties.items() if name not in fixed}
+# All other properties are attributes that an update can change. zonemq refuses unknown ones.
+FIXED = ("QueueName", "FifoQueue", "Tags")
 
 
 def queue_resource(url: str, arn: str) -> Created:
@@ -57,7 +54,7 @@ class Queues:
         name = properties.get("QueueName") or generated_name(
             stack, logical_id, MAX_NAME_CHARACTERS, is_fifo=is_fifo
         )
-        attributes = attributes_in(properties) | ({"FifoQueue": "true"} if is_fifo else {})
+        attributes = attributes_in(properties, FIXED) | ({"FifoQueue": "true"} if is_fifo else {})
         with self._create_lock:
             # CreateQueue succeeds for an existing queue with the same attributes. A generated name
             # is random, so no queue has it.
@@ -65,13 +62,8 @@ class Queues:
                 with unless_missing():
                     self._zonemq.call("sqs", "get_queue_url", QueueName=name)
                     raise ValueError(f"A queue with the name {name} already exists")
-            created = self._zonemq.call(
-                "sqs",
-                "create_queue",
-                QueueName=name,
-                Attributes=attributes,
-                tags=tags_in(properties),
-            )
+            given: Json = {"Attributes": attributes, "tags": tags_in(properties)}
+            created = self._zonemq.call("sqs", "create_queue", QueueName=name, **given)
         if prefix := self._arn_prefixes.get(Scope.current()):
             return queue_resource(created["QueueUrl"], prefix + name)
         adopted = self.adopt(created)
@@ -86,7 +78,7 @@ class Queues:
         return queue_resource(url, found["Attributes"]["QueueArn"])
 
     def update(self, url: str, old: Json, new: Json, _stack: str) -> Created:
-        attributes = changes(attributes_in(old), attributes_in(new), DEFAULTS)
+        attributes = changes(attributes_in(old, FIXED), attributes_in(new, FIXED), DEFAULTS)
         if "KmsMasterKeyId" in attributes and "SqsManagedSseEnabled" not in new:
             # By default, a queue has exactly one of the two kinds of encryption.
             attributes["SqsManagedSseEnabled"] = as_text(not attributes["KmsMasterKeyId"])

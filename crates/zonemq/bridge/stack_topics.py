@@ -4,11 +4,10 @@ import threading
 import uuid
 
 from client import Json, RefusedError, Scope, Zonemq, name_in, unless_missing
-from lines import Lines
 from stacks import (
     Created,
     ResourceTypes,
-    as_text,
+    attributes_in,
     changes,
     generated_name,
     is_true,
@@ -34,31 +33,22 @@ NON_ATTRIBUTE_PROPERTIES = (
 )
 SUBSCRIPTION_DEFAULTS = {"FilterPolicyScope": "MessageAttributes", "RawMessageDelivery": "false"}
 IDENTITY = ("TopicArn", "Protocol", "Endpoint")
-# Protocols that cannot deliver on a laptop. A stack succeeds without such subscriptions.
-UNDELIVERABLE = ("application", "email", "email-json", "firehose", "sms")
+# Only the stacks of earlier releases have these protocols, and they lack the subscriptions.
+LEFT_OUT = ("application", "firehose", "sms")
 
 
 class Subscriptions:
-    def __init__(self, zonemq: Zonemq, lines: Lines) -> None:
-        self._zonemq, self._lines = zonemq, lines
+    def __init__(self, zonemq: Zonemq) -> None:
+        self._zonemq = zonemq
 
     def find(self, properties: Json) -> str | None:
         """The ARN of the subscription with this topic, protocol and endpoint."""
-        topic = properties["TopicArn"]
-        listed = self._zonemq.pages(
-            "sns",
-            "list_subscriptions_by_topic",
-            "Subscriptions",
-            at=Scope.of(topic),
-            TopicArn=topic,
-        )
-        matching = (
-            it for it in listed if all(it[name] == properties.get(name) for name in IDENTITY)
-        )
+        topic = {"at": Scope.of(properties["TopicArn"]), "TopicArn": properties["TopicArn"]}
+        listed = self._zonemq.pages("sns", "list_subscriptions_by_topic", "Subscriptions", **topic)
+        matching = (it for it in listed if all(it[key] == properties.get(key) for key in IDENTITY))
         # A pending subscription has no ARN, and cannot be deleted.
-        return next(
-            (it["SubscriptionArn"] for it in matching if ":" in it["SubscriptionArn"]), None
-        )
+        arns = (it["SubscriptionArn"] for it in matching)
+        return next((it for it in arns if ":" in it), None)
 
     def create(self, _logical_id: str, properties: Json, _stack: str) -> Created:
         # Subscribe succeeds for an existing subscription, which this stack would later delete.
@@ -69,22 +59,12 @@ class Subscriptions:
         return arn, {"Arn": arn}
 
     def subscribe(self, properties: Json) -> str:
-        topic, protocol = properties["TopicArn"], properties.get("Protocol")
-        try:
-            subscribed = self._zonemq.call(
-                "sns",
-                "subscribe",
-                Scope.of(topic),
-                Attributes=attributes_in(properties, (*IDENTITY, "Region")),
-                ReturnSubscriptionArn=True,
-                **{name: properties.get(name, "") for name in IDENTITY},
-            )
-        except RefusedError as error:
-            if protocol not in UNDELIVERABLE or f"{protocol} is not supported" not in str(error):
-                raise
-            endpoint = properties.get("Endpoint")
-            self._lines.warn(f"a stack's subscription of {endpoint} is left out: {error}")
-            return f"{topic}:{uuid.uuid4()}"
+        given = {name: properties.get(name, "") for name in IDENTITY}
+        if given["Protocol"] in LEFT_OUT:
+            return f"{given['TopicArn']}:{uuid.uuid4()}"
+        given["Attributes"] = attributes_in(properties, (*IDENTITY, "Region"))
+        at = Scope.of(given["TopicArn"])
+        subscribed = self._zonemq.call("sns", "subscribe", at, ReturnSubscriptionArn=True, **given)
         return str(subscribed["SubscriptionArn"])
 
     def update(self, arn: str, old: Json, new: Json, _stack: str) -> Created:
@@ -92,31 +72,21 @@ class Subscriptions:
         differing = changes(before, after, SUBSCRIPTION_DEFAULTS)
         # A nested filter is valid only while the scope is the body. So the scope is set first if it
         # becomes the body, and otherwise last.
-        becomes_body_scope = differing.get("FilterPolicyScope") == "MessageBody"
-        for name in sorted(
-            differing, key=lambda it: (it == "FilterPolicyScope") != becomes_body_scope
-        ):
+        is_first = differing.get("FilterPolicyScope") == "MessageBody"
+        for name in sorted(differing, key=lambda it: (it == "FilterPolicyScope") != is_first):
             change = {"AttributeName": name, "AttributeValue": differing[name]}
+            change["SubscriptionArn"] = arn
             try:
-                self._zonemq.call(
-                    "sns",
-                    "set_subscription_attributes",
-                    Scope.of(arn),
-                    SubscriptionArn=arn,
-                    **change,
-                )
+                self._zonemq.call("sns", "set_subscription_attributes", Scope.of(arn), **change)
             except RefusedError as error:
-                if not (error.is_missing and new["Protocol"] in UNDELIVERABLE):
+                # Earlier releases have also left out subscriptions by mail.
+                if not (error.is_missing and old["Protocol"].startswith((*LEFT_OUT, "email"))):
                     raise
         return arn, {"Arn": arn}
 
     def delete(self, arn: str, _properties: Json) -> None:
         with unless_missing():
             self._zonemq.call("sns", "unsubscribe", Scope.of(arn), SubscriptionArn=arn)
-
-
-def attributes_in(properties: Json, excluded: tuple[str, ...]) -> Json:
-    return {name: as_text(it) for name, it in properties.items() if name not in excluded}
 
 
 class Topics:
@@ -175,7 +145,7 @@ class Topics:
             self._zonemq.call("sns", "delete_topic", TopicArn=arn)
 
 
-def install(types: ResourceTypes, zonemq: Zonemq, lines: Lines) -> None:
-    subscriptions = Subscriptions(zonemq, lines)
+def install(types: ResourceTypes, zonemq: Zonemq) -> None:
+    subscriptions = Subscriptions(zonemq)
     types.replace("AWS::SNS::Topic", Topics(zonemq, subscriptions), ("TopicName", "FifoTopic"))
     types.replace("AWS::SNS::Subscription", subscriptions, IDENTITY)

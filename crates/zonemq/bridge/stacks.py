@@ -87,6 +87,10 @@ def as_text(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(value, separators=(",", ":"))
 
 
+def attributes_in(properties: Json, excluded: tuple[str, ...]) -> Json:
+    return {name: as_text(it) for name, it in properties.items() if name not in excluded}
+
+
 def is_true(value: Any) -> bool:
     return str(value).lower() == "true"
 

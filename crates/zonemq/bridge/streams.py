@@ -68,15 +68,9 @@ class Streams:
 
     def _advance(self, mapping: Json) -> bool:
         lambda_svc, dynamodb = service("lambda_svc"), service("dynamodb")
-        key, arn, function = (
-            mapping["UUID"],
-            mapping["EventSourceArn"],
-            find(mapping["FunctionArn"]),
-        )
-        table, positions = (
-            arn.partition("/")[2].partition("/")[0],
-            lambda_svc._dynamodb_stream_positions,
-        )
+        key, arn = mapping["UUID"], mapping["EventSourceArn"]
+        function, table = find(mapping["FunctionArn"]), arn.partition("/")[2].partition("/")[0]
+        positions = lambda_svc._dynamodb_stream_positions
         batch = self._retries.get(key) or Batch(int(mapping.get("BatchSize", 100)))
         is_open = dynamodb._tables.get(table, {}).get("LatestStreamArn") == arn
         if not (function and is_open and batch.not_before <= time.monotonic()):
