@@ -229,6 +229,18 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
 }
 
 #[test]
+fn only_its_crate_and_the_program_that_calls_it_name_ministack() {
+    let may_name = ["ministack", "zonemq"].map(|it| root().join("crates").join(it));
+    let wrong: Vec<String> = files(&root().join("crates"), "rs")
+        .into_iter()
+        .filter(|file| !may_name.iter().any(|it| file.starts_with(it)))
+        .filter(|file| fs::read_to_string(file).expect("readable").contains("MiniStack"))
+        .map(|file| relative(&file))
+        .collect();
+    assert_none("files that name MiniStack", &wrong);
+}
+
+#[test]
 fn no_rust_file_exceeds_500_lines() {
     let wrong: Vec<String> = files(root(), "rs")
         .into_iter()

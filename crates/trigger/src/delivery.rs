@@ -24,7 +24,7 @@ const HOLD_TIMEOUT: Duration = Duration::from_mins(1);
 const REPORT_PAUSE_AFTER: Duration = Duration::from_secs(3);
 /// A batch that waits longer than this for its turn gets the visibility timeout [`HOLD_TIMEOUT`].
 const HOLD_AFTER: Duration = Duration::from_millis(100);
-/// The visibility timeout of a long call of `MiniStack`. It is short, so that messages return soon after a crash, and is
+/// The visibility timeout of a long call of the bridge. It is short, so that messages return soon after a crash, and is
 /// renewed after a third of this time.
 const OPEN_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time that a receive and a renewal may take together on slow disks.
@@ -82,7 +82,7 @@ impl Delivery {
             let (called, due_at) = tokio::select! {
                 called = self.keep_hidden(queue, &records, received_at, call) => called,
                 () = self.until_abandoned(), if self.function.is_trusted => {
-                    // `MiniStack` stops next, so the messages need not wait for their timeout after its next start.
+                    // The bridge stops next, so the messages need not wait for their timeout after its next start.
                     let _ = self.queue.hide(queue, &records, Duration::ZERO).await;
                     break;
                 }
@@ -130,7 +130,7 @@ impl Delivery {
         totals
     }
 
-    /// Awaits a call. The messages of `MiniStack` stay hidden meanwhile, because nothing limits the time that a pipe or a
+    /// Awaits a call. The messages of the bridge stay hidden meanwhile, because nothing limits the time that a pipe or a
     /// save takes. If their visibility timeout was renewed, also returns the time at which it would have ended.
     async fn keep_hidden<T>(
         &self,
@@ -250,7 +250,7 @@ impl Delivery {
             (None, None) if *outcome == Outcome::IgnoredFailures => {
                 (!self.has_warned.swap(true, Ordering::Relaxed)).then_some(Notice::IgnoredFailures)
             }
-            // Only `MiniStack`'s calls need this notice. For other functions, `zonemq trace` shows the delete in their
+            // Only the bridge's calls need this notice. For other functions, `zonemq trace` shows the delete in their
             // queue.
             (None, Some(Attempt { id, .. })) if self.function.is_trusted => Some(Notice::Handled { id, at }),
             (None, _) => None,

@@ -105,7 +105,7 @@ pub(crate) struct Function {
     /// concurrency above 1 must have another server.
     takes_turns: bool,
     returns_nothing: bool,
-    /// Whether the server is the bridge to `MiniStack`, which zonemq runs itself.
+    /// Whether the server is the bridge to another emulator, which zonemq runs itself.
     pub(crate) is_trusted: bool,
     pub(crate) memory: Memory,
 }

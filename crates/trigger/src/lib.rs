@@ -8,7 +8,7 @@
 //! - `mapping`: which settings AWS accepts
 //! - `event`: what the function gets
 //! - `response`: which messages have failed
-//! - `remarks`: what the bridge to `MiniStack` adds to a response
+//! - `remarks`: what the bridge to another emulator adds to a response
 //! - `notice`: what the user is told
 
 mod delivery;

@@ -1,4 +1,4 @@
-//! Remarks: metadata about a call, which the bridge to `MiniStack` adds to the function's response as a header.
+//! Remarks: metadata about a call, which the bridge to another emulator adds to the function's response as a header.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ impl Remarks {
 }
 
 impl Attempt {
-    /// The attempt of a topic's message for a function outside of `MiniStack`, which has the retries of Lambda.
+    /// The attempt of a topic's message for a function outside of the bridge, which has the retries of Lambda.
     pub(crate) fn of_topic(record: &Record) -> Attempt {
         Attempt {
             id: record.id.clone(),
