@@ -13,7 +13,7 @@ import sys
 
 import ministack
 
-BRIDGE = pathlib.Path(__file__).resolve().parents[2] / "crates/zonemq/bridge"
+BRIDGE = pathlib.Path(__file__).resolve().parents[2] / "crates/ministack/bridge"
 PACKAGE = pathlib.Path(ministack.__file__).parent
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(BRIDGE))

@@ -36,7 +36,7 @@ impl Python {
     /// Fails if MiniStack has another version. This takes one start of Python.
     pub async fn check_version(&self) -> Result<(), Error> {
         // `-c` puts the current folder first in the search path, where the user's files would replace modules of Python.
-        let script = concat!("import sys; del sys.path[0]\n", include_str!("../../zonemq/bridge/pinned_version.py"));
+        let script = concat!("import sys; del sys.path[0]\n", include_str!("../bridge/pinned_version.py"));
         let output = self.command().args(["-c", script, VERSION]).output().await.map_err(Error::Process)?;
         if output.status.success() {
             return Ok(());

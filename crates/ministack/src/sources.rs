@@ -10,7 +10,7 @@ use crate::Files;
 
 macro_rules! sources {
     ($($name:literal),*) => {
-        &[$(($name, include_str!(concat!("../../zonemq/bridge/", $name)))),*]
+        &[$(($name, include_str!(concat!("../bridge/", $name)))),*]
     };
 }
 const SOURCES: &[(&str, &str)] = sources![
