@@ -29,6 +29,8 @@ const HOLD_AFTER: Duration = Duration::from_millis(100);
 const OPEN_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time that a receive and a renewal may take together on slow disks.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(1);
+/// A shorter visibility timeout can end before its first renewal is committed.
+const RENEWABLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The counters of a trigger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,7 +81,7 @@ impl Delivery {
             }
             let count = event::count_fitting(&records);
             let call = self.function.call(event::event(&records[..count]), limit, turn);
-            let (called, due_at) = tokio::select! {
+            let (called, is_renewed) = tokio::select! {
                 called = self.keep_hidden(queue, &records, received_at, call) => called,
                 () = self.until_abandoned(), if self.function.is_trusted => {
                     // The bridge stops next, so the messages need not wait for their timeout after its next start.
@@ -117,11 +119,11 @@ impl Delivery {
             }
             let topic_record = delivered.first().filter(|_| self.mapping.source == Source::Topic);
             remarks.attempt = remarks.attempt.or(topic_record.map(Attempt::of_topic));
-            if let Some(due_at) = due_at.filter(|_| remarks.attempt.is_none()) {
+            if is_renewed && remarks.attempt.is_none() && delivered.iter().any(|it| outcome.has_failed(&it.id)) {
                 // Failed messages return as if their timeout had not been renewed.
                 let failed: Vec<_> = delivered.iter().filter(|it| outcome.has_failed(&it.id)).cloned().collect();
-                let seconds = (due_at - Instant::now()).as_secs_f64().ceil();
-                let _ = self.queue.hide(queue, &failed, Duration::from_secs_f64(seconds)).await;
+                let rest = self.queue.visibility_timeout(queue).await.saturating_sub(received_at.elapsed());
+                let _ = self.queue.hide(queue, &failed, Duration::from_secs_f64(rest.as_secs_f64().ceil())).await;
             }
             if !delivered.is_empty() {
                 totals += self.settle(queue, delivered, &outcome, remarks).await;
@@ -130,31 +132,41 @@ impl Delivery {
         totals
     }
 
+    /// The visibility timeout for a receive, if that of the queue is too short to be renewed in time. Only a FIFO queue
+    /// needs it, because it refuses a late delete, and would repeat the batch for ever.
+    pub(crate) fn timeout_of_receive(&self, queue: &Description) -> Option<Duration> {
+        let is_needed = self.function.is_trusted && self.mapping.is_fifo();
+        (is_needed && queue.visibility_timeout < RENEWABLE_TIMEOUT).then_some(OPEN_CALL_TIMEOUT)
+    }
+
     /// Awaits a call. The messages of the bridge stay hidden meanwhile, because nothing limits the time that a pipe or a
-    /// save takes. If their visibility timeout was renewed, also returns the time at which it would have ended.
+    /// save takes. Also returns whether they no longer have the visibility timeout of their queue.
     async fn keep_hidden<T>(
         &self,
         queue: &Description,
         records: &[Record],
         received_at: Instant,
         call: impl Future<Output = T>,
-    ) -> (T, Option<Instant>) {
+    ) -> (T, bool) {
         let mut call = pin!(call);
+        let first_timeout = self.timeout_of_receive(queue);
         let until_renewal = async {
             sleep(HOLD_AFTER).await;
-            let time = self.queue.visibility_timeout(queue).await;
+            let time = match first_timeout {
+                Some(time) => time,
+                None => self.queue.visibility_timeout(queue).await,
+            };
             sleep_until(received_at + (time / 2).saturating_sub(self.mapping.batching().window + RENEWAL_MARGIN)).await;
-            received_at + time
         };
-        let due_at = tokio::select! {
-            called = &mut call => return (called, None),
-            due_at = until_renewal, if self.function.is_trusted => due_at,
-        };
+        tokio::select! {
+            called = &mut call => return (called, first_timeout.is_some()),
+            () = until_renewal, if self.function.is_trusted => {}
+        }
         loop {
             // A renewal is never cancelled, or it could undo the timeout that is set after the call.
             let _ = self.queue.hide(queue, records, OPEN_CALL_TIMEOUT).await;
             if let Ok(called) = timeout(OPEN_CALL_TIMEOUT / 3, &mut call).await {
-                return (called, Some(due_at));
+                return (called, true);
             }
         }
     }

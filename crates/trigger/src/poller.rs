@@ -181,7 +181,7 @@ async fn receive(
         delivery.queue.until_receive_can_be_dropped(queue).await;
     };
     let messages = tokio::select! {
-        received = delivery.queue.receive(queue, count, is_long_poll) => received?,
+        received = delivery.queue.receive(queue, count, is_long_poll, delivery.timeout_of_receive(queue)) => received?,
         () = stopping => return Ok(None),
     };
     let records = messages.into_iter().map(|it| match delivery.mapping.source {

@@ -148,20 +148,24 @@ impl Queue {
         Ok(false)
     }
 
-    /// Makes one attempt to receive up to `count` messages.
+    /// Makes one attempt to receive up to `count` messages. `hide_for` replaces the visibility timeout of the queue.
     pub(crate) async fn receive(
         &self,
         queue: &Description,
         count: usize,
         is_long_poll: bool,
+        hide_for: Option<Duration>,
     ) -> Result<Vec<Message>, SqsError> {
-        let input = json!({
+        let mut input = json!({
             "QueueUrl": queue.url,
             "MaxNumberOfMessages": count.min(SQS_BATCH),
             "WaitTimeSeconds": if is_long_poll { WAIT_SECONDS } else { 0 },
             "MessageSystemAttributeNames": ["All"],
             "MessageAttributeNames": ["All"],
         });
+        if let Some(time) = hide_for {
+            input["VisibilityTimeout"] = json!(time.as_secs());
+        }
         let mut output = self.request("ReceiveMessage", &input).await?;
         let messages = output.get_mut("Messages").map(Value::take);
         let messages = messages.map(serde_json::from_value).transpose();
