@@ -107,7 +107,8 @@ impl Machine {
         if self.leader == Some(view.me) && holds_paper_elections() {
             // In the Raft paper, a deposed leader waits for one timeout, like any follower.
             self.last_heard = view.now;
-        } else if self.leader == Some(view.me) && leader.is_none() {
+        } else if self.leader == Some(view.me) && leader.is_none() && view.vote.leader_id.voted_for != view.me {
+            // A leader that only its own later vote has deposed has no rival to wait for.
             self.defer(view.now + DEPOSED_PAUSE.get());
         }
         if leader.is_some() && leader != self.leader {
