@@ -84,7 +84,7 @@ async fn backup_of_format_19_is_restored_whole() {
 /// The switch to the oldest served rules cannot wait for a node that may be gone for good.
 #[tokio::test(flavor = "multi_thread")]
 async fn data_of_old_rules_is_served_without_one_node_and_without_permission_to_raise_them() {
-    for format in [1, 9, 11, 14, 15, 16, 18] {
+    for format in [1, 9, 11, 14, 15, 16, 18, 19] {
         let home = unpack(format);
         let nodes = TwoNodes::start(&home.path().join("data"));
         // The first request to each queue may meet an election.
@@ -97,7 +97,7 @@ async fn data_of_old_rules_is_served_without_one_node_and_without_permission_to_
         attributes_of_messages_are_kept(&queue("wide")).await;
         let status = web::get(format!("http://{}/admin/status", nodes.api)).await;
         let status = status.expect("a response").text().await.expect("a text");
-        assert!(status.contains(r#""rules":17,"#), "{format}: {status}");
+        assert!(status.contains(r#""rules":18,"#), "{format}: {status}");
     }
 }
 
