@@ -111,7 +111,7 @@ pub struct Status {
     /// The largest lag of a group's queue time behind this node's wall clock. Absent if the lag is at most a minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue_time_lag_seconds: Option<u64>,
-    /// The same for a queue time that is ahead of the wall clock.
+    /// How far the queue time is ahead of the wall clock, if that is more than a minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue_time_lead_seconds: Option<u64>,
 }

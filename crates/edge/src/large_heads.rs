@@ -32,7 +32,7 @@ pub(crate) struct HeadLimitedStream<S> {
 }
 
 enum Head {
-    /// So many bytes have arrived of the head that follows this number of requests.
+    /// A head that is still small: the number of requests before it, and the number of its bytes that have arrived.
     Small {
         bytes: u64,
         after_requests: u64,

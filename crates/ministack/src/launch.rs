@@ -19,7 +19,7 @@ use zonemq_keys::Secret;
 use crate::installation::VERSION;
 use crate::{Error, Files, Python, RUN_CODE, how_to_install, sources};
 
-/// What the process must know of its cluster.
+/// The settings of the cluster that MiniStack's process needs.
 #[derive(Debug)]
 pub struct Settings {
     /// The files in the cluster's folder.

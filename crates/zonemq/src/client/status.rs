@@ -267,7 +267,7 @@ impl ClusterStatus {
         unfinished.collect()
     }
 
-    /// What a node that lacks data waits for. A single node has no other to wait for, so only the diagnosis applies to it.
+    /// Describes the wait of a node that lacks data. A single node waits for no other, so it gets only the diagnosis.
     pub(crate) fn missing_data(&self, node: &NodeStatus) -> Option<String> {
         node.missing_data().filter(|_| self.nodes.len() > 1)
     }

@@ -42,7 +42,7 @@ pub(crate) fn start() -> io::Result<()> {
     Ok(())
 }
 
-/// What identifies a pipe, a socket or a device. `None` for a file.
+/// The device and inode of a pipe, a socket or a terminal. `None` for a file.
 fn stream_id(stream: BorrowedFd<'_>) -> Option<impl Copy + PartialEq + use<>> {
     let found = fstat(stream).ok().filter(|it| FileType::from_raw_mode(it.st_mode) != FileType::RegularFile)?;
     Some((found.st_dev, found.st_ino))

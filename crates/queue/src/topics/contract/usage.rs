@@ -19,12 +19,12 @@ pub(super) enum Shape {
     Named,
 }
 
-/// What the subschemas of a keyword are applied to.
+/// The value to which the subschemas of a keyword are applied.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// The same value as their parent.
+    /// The subschemas apply to the value of their parent.
     InPlace,
-    /// The same value, but a mismatch does not make it invalid.
+    /// The subschemas apply to the value of their parent, but a mismatch does not make it invalid.
     Condition,
     /// The properties or items of the value.
     Nested,
