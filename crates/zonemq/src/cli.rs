@@ -35,7 +35,7 @@ use crate::server::args::NodeArgs;
 use crate::server::router::RouterArgs;
 use crate::testing::container::ContainerArgs;
 use crate::testing::test_server::TestArgs;
-use crate::testing::with::WithArgs;
+use crate::with::WithArgs;
 
 /// Version, commit and build profile, for people.
 const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("ZONEMQ_BUILD"), ")");

@@ -3,10 +3,12 @@
 //!
 //! Read `cli` first: it names all subcommands. Each of these folders imports only from the ones listed after it:
 //!
+//! - `with`: runs a command with a temporary cluster, also under chaos or the faults of a scenario
 //! - `lab`: for experiments: faults, scenarios, lessons, load, and the verdict on a history
-//! - `testing`: servers for the tests of applications: `with`, `test`, and the container image
+//! - `testing`: servers for the tests of applications: `test`, and the container image
 //! - `operate`: for people who run a cluster
 //! - `setup`: the initial contents of a server: queue files, init scripts, and the settings of the image
+//! - `application`: the processes of a Procfile, and what their requests show
 //! - `server`: the node itself, and the router
 //! - `client`: requests to nodes
 //! - `local`: the local cluster, its folder and its processes
@@ -15,6 +17,7 @@
 // `println!` and `eprintln!` panic if the output is closed; `print_line` does not.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod application;
 mod cli;
 mod client;
 mod failure;
@@ -30,6 +33,7 @@ mod server;
 mod setup;
 mod terminal;
 mod testing;
+mod with;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -148,9 +152,9 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Sweep(args) => return Ok(verdict_exit_code(lab::sweep::run(&args).await)),
         Command::Run(args) => return Ok(verdict_exit_code(lab::run::run(&args).await)),
         Command::With(args) if args.scenario.is_some() => {
-            return Box::pin(lab::application::run(args)).await;
+            return Box::pin(with::scenario::run(args)).await;
         }
-        Command::With(args) => return testing::with::run(args).await,
+        Command::With(args) => return with::run(args).await,
     };
     done.map(|()| ExitCode::SUCCESS)
 }

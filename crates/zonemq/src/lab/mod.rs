@@ -1,6 +1,5 @@
 //! Commands for experiments: faults, scenarios, lessons, load, and the judge.
 
-pub(crate) mod application;
 pub(crate) mod bench;
 pub(crate) mod check;
 pub(crate) mod compare;

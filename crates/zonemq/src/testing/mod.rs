@@ -1,6 +1,5 @@
-//! Commands that give the tests of an application a server: `with`, `test`, and the default command of the container image.
+//! Commands that give the tests of an application a server: `test`, and the default command of the container image.
 
 pub(crate) mod container;
 pub(crate) mod own_server;
 pub(crate) mod test_server;
-pub(crate) mod with;

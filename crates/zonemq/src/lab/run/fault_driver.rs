@@ -35,21 +35,21 @@ enum Action {
 
 /// A command that was executed.
 #[derive(Debug)]
-pub(in crate::lab) struct ExecutedStep {
-    pub(in crate::lab) number: usize,
-    pub(in crate::lab) kind: Kind,
+pub(crate) struct ExecutedStep {
+    pub(crate) number: usize,
+    pub(crate) kind: Kind,
     /// When the command should have begun.
-    pub(in crate::lab) planned_at: Duration,
+    pub(crate) planned_at: Duration,
     /// When the command was executed.
-    pub(in crate::lab) at: Duration,
-    pub(in crate::lab) lasts: Duration,
+    pub(crate) at: Duration,
+    pub(crate) lasts: Duration,
     /// The injected fault, or the reason why there is none.
-    pub(in crate::lab) done: Result<InjectedFault, String>,
+    pub(crate) done: Result<InjectedFault, String>,
 }
 
 impl ExecutedStep {
     /// Describes the step in one line.
-    pub(in crate::lab) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match &self.done {
             Ok(injected) => {
                 let lasts = self.lasts.as_secs_f64();
@@ -61,17 +61,17 @@ impl ExecutedStep {
 }
 
 /// The faults of a scenario in a cluster.
-pub(in crate::lab) struct FaultDriver<'d> {
-    pub(in crate::lab) scenario: &'d Scenario,
+pub(crate) struct FaultDriver<'d> {
+    pub(crate) scenario: &'d Scenario,
     test_cluster: &'d TestCluster,
     schedule: Vec<ScheduledStep>,
-    pub(in crate::lab) executed: Vec<ExecutedStep>,
-    pub(in crate::lab) hits: FaultHits,
+    pub(crate) executed: Vec<ExecutedStep>,
+    pub(crate) hits: FaultHits,
 }
 
 impl<'d> FaultDriver<'d> {
     /// Plans the faults, and puts the distances of the scenario between the zones.
-    pub(in crate::lab) async fn prepare(
+    pub(crate) async fn prepare(
         scenario: &'d Scenario,
         seed: u64,
         test_cluster: &'d TestCluster,
@@ -125,7 +125,7 @@ impl<'d> FaultDriver<'d> {
 
     /// Executes each command at its time on the recorder's clock, and calls `announce` for it. Returns at the end of the
     /// scenario.
-    pub(in crate::lab) async fn run(&mut self, recorder: &Recorder, announce: impl Fn(&ExecutedStep)) {
+    pub(crate) async fn run(&mut self, recorder: &Recorder, announce: impl Fn(&ExecutedStep)) {
         for step @ ScheduledStep { number, kind, .. } in &self.schedule {
             sleep(step.at.saturating_sub(recorder.elapsed())).await;
             // This is no error: without a leader, `kill leader` has no target.
@@ -159,7 +159,7 @@ impl<'d> FaultDriver<'d> {
     }
 
     /// The number of faults of which no command was executed, because [`FaultDriver::run`] was cancelled.
-    pub(in crate::lab) fn not_reached(&self) -> usize {
+    pub(crate) fn not_reached(&self) -> usize {
         let later = self.schedule[self.executed.len()..].iter();
         let mut numbers: BTreeSet<usize> = later.map(|step| step.number).collect();
         for step in &self.executed {

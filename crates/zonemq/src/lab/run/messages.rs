@@ -13,7 +13,7 @@ use crate::local::cluster::LocalNode;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks the nodes for all messages of the last minute. Times are those of the run, and nodes are indexes of `nodes`.
-pub(in crate::lab) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow::Result<Vec<Rpc>> {
+pub(crate) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow::Result<Vec<Rpc>> {
     let source = nodes.first().context("there is no node")?;
     let groups = Client::default().with_timeout(TIMEOUT).status(source.api).await?.queue_groups.len();
     let mut all = Vec::new();

@@ -9,20 +9,20 @@
 //! 3. `history` judges the run, and `report` shows it. A report contains its run as JSON, from which `zonemq sweep` and
 //!    `compare` read the figures.
 //!
-//! `zonemq with --scenario` (`lab/application/`) injects the same faults, but runs a command in place of the clients. Its
+//! `zonemq with --scenario` (`with/scenario/`) injects the same faults, but runs a command in place of the clients. Its
 //! figures come from the requests and responses that pass the regional router.
 
 mod args;
 mod clients;
-pub(super) mod fault_driver;
-pub(super) mod messages;
-pub(super) mod observer;
-pub(super) mod report;
-pub(super) mod results;
+pub(crate) mod fault_driver;
+pub(crate) mod messages;
+pub(crate) mod observer;
+pub(crate) mod report;
+pub(crate) mod results;
 mod simulator;
 mod steps;
 mod supported;
-pub(super) mod test_cluster;
+pub(crate) mod test_cluster;
 
 use std::fs::OpenOptions;
 use std::io::{self, IsTerminal};
@@ -195,7 +195,7 @@ async fn on_processes(args: &RunArgs, stop: &mut StopSignal) -> Result<(Timeline
 }
 
 /// Checks before a run that its output files can be written. Existing files are not truncated.
-pub(super) fn check_writable<'p>(files: impl Iterator<Item = &'p PathBuf>) -> Result<(), Failure> {
+pub(crate) fn check_writable<'p>(files: impl Iterator<Item = &'p PathBuf>) -> Result<(), Failure> {
     for file in files {
         let opened = OpenOptions::new().append(true).create(true).open(file);
         opened.map_err(|error| Failure::Usage(format!("{} cannot be written: {error}", file.display())))?;

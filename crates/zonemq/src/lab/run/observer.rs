@@ -20,14 +20,14 @@ const MAX_PROGRESS: usize = 60_000;
 
 /// The recorded data.
 #[derive(Debug, Default)]
-pub(in crate::lab) struct Observations {
+pub(crate) struct Observations {
     /// The changes of roles, ordered by time.
-    pub(in crate::lab) roles: Vec<RoleChange>,
+    pub(crate) roles: Vec<RoleChange>,
     /// The log positions, ordered by time.
-    pub(in crate::lab) progress: Vec<Progress>,
-    pub(in crate::lab) group_leaders: GroupLeaders,
+    pub(crate) progress: Vec<Progress>,
+    pub(crate) group_leaders: GroupLeaders,
     /// Number of points that exceeded the limit.
-    pub(in crate::lab) left_out: usize,
+    pub(crate) left_out: usize,
     /// The highest active rules version.
     rules: u16,
     has_queue_groups: bool,
@@ -35,13 +35,13 @@ pub(in crate::lab) struct Observations {
 
 /// Polls all nodes until it is dropped.
 #[derive(Debug)]
-pub(in crate::lab) struct Observer {
+pub(crate) struct Observer {
     observations: Arc<Mutex<Observations>>,
     _pollers: JoinSet<()>,
 }
 
 impl Observer {
-    pub(in crate::lab) fn begin(folder: &DataFolder, nodes: &[LocalNode], recorder: &Recorder) -> Observer {
+    pub(crate) fn begin(folder: &DataFolder, nodes: &[LocalNode], recorder: &Recorder) -> Observer {
         let observations: Arc<Mutex<Observations>> = Arc::default();
         let mut pollers = JoinSet::new();
         for (index, node) in nodes.iter().enumerate() {
@@ -59,7 +59,7 @@ impl Observer {
     }
 
     /// Stops the observer, and returns its data.
-    pub(in crate::lab) fn end(self) -> Observations {
+    pub(crate) fn end(self) -> Observations {
         let mut observations = std::mem::take(&mut *self.observations.lock());
         // Nodes are polled in parallel, so their observations can arrive out of order.
         observations.roles.sort_by_key(|change| change.at);

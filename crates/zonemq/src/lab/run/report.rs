@@ -17,25 +17,25 @@ const MAX_CALLS: usize = 30_000;
 const TOLERATED_DELAY_MICROS: u64 = 1_000_000;
 
 /// The results of a run.
-pub(in crate::lab) struct FinishedRun {
-    pub(in crate::lab) verdict: Verdict,
-    pub(in crate::lab) summary: String,
+pub(crate) struct FinishedRun {
+    pub(crate) verdict: Verdict,
+    pub(crate) summary: String,
     /// Acknowledged messages that are lost, if the run was judged.
-    pub(in crate::lab) lost: Option<u64>,
+    pub(crate) lost: Option<u64>,
     /// Requests of clients and their results, ordered by their start.
-    pub(in crate::lab) calls: Vec<Call>,
+    pub(crate) calls: Vec<Call>,
     /// When all faults were undone.
-    pub(in crate::lab) healed: Option<u64>,
+    pub(crate) healed: Option<u64>,
     /// The requests that begin within this time are measured.
-    pub(in crate::lab) measured: Duration,
-    pub(in crate::lab) seen: Observations,
+    pub(crate) measured: Duration,
+    pub(crate) seen: Observations,
     /// Messages between nodes, if the nodes could be asked.
-    pub(in crate::lab) rpcs: anyhow::Result<Vec<Rpc>>,
-    pub(in crate::lab) took: Duration,
+    pub(crate) rpcs: anyhow::Result<Vec<Rpc>>,
+    pub(crate) took: Duration,
 }
 
 /// The data of the report.
-pub(in crate::lab) fn timeline(
+pub(crate) fn timeline(
     title: String,
     scenario: &Scenario,
     test_cluster: &TestCluster,

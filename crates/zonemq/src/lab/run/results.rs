@@ -84,7 +84,7 @@ fn print_text(args: &RunArgs, timeline: &Timeline) {
 }
 
 /// The results of the scenario with this name, seed and report.
-pub(in crate::lab) fn json(
+pub(crate) fn json(
     (scenario, seed, report): (&str, u64, Option<&Path>),
     timeline: &Timeline,
     executed: &[ExecutedStep],

@@ -15,17 +15,17 @@ use crate::terminal::stop_signal::StopSignal;
 /// The request timeout of the nodes. It is shorter than the timeout of clients, so that they receive the error.
 const REQUEST_TIMEOUT: &str = "5s";
 
-pub(in crate::lab) struct TestCluster {
-    pub(in crate::lab) data: DataArgs,
-    pub(in crate::lab) folder: DataFolder,
-    pub(in crate::lab) cluster: Cluster,
+pub(crate) struct TestCluster {
+    pub(crate) data: DataArgs,
+    pub(crate) folder: DataFolder,
+    pub(crate) cluster: Cluster,
     temporary: Option<TemporaryCluster>,
 }
 
 impl TestCluster {
     /// Starts a temporary cluster on free ports. `extra_options` are options of `zonemq up`. If this fails or is
     /// interrupted, the cluster is removed.
-    pub(in crate::lab) async fn build(
+    pub(crate) async fn build(
         size: Size,
         queue_groups: Option<u32>,
         extra_options: &[OsString],
@@ -41,7 +41,7 @@ impl TestCluster {
     }
 
     /// Uses a running cluster.
-    pub(in crate::lab) fn existing(data: &Path) -> Result<TestCluster, Failure> {
+    pub(crate) fn existing(data: &Path) -> Result<TestCluster, Failure> {
         let (folder, cluster) = DataFolder::existing(data)?;
         if folder.living(&cluster.nodes)?.is_empty() {
             return Err(Failure::Usage(format!(
@@ -53,18 +53,18 @@ impl TestCluster {
     }
 
     /// Whether the cluster exists only for this run.
-    pub(in crate::lab) fn is_temporary(&self) -> bool {
+    pub(crate) fn is_temporary(&self) -> bool {
         self.temporary.is_some()
     }
 
-    pub(in crate::lab) fn members(&self) -> Vec<Member> {
+    pub(crate) fn members(&self) -> Vec<Member> {
         let nodes = self.cluster.nodes.iter();
         let member = nodes.map(|node| Member { id: node.id, zone: node.zone.clone(), runs: true });
         member.collect()
     }
 
     /// The names of its nodes and zones.
-    pub(in crate::lab) fn places(&self) -> ClusterNames {
+    pub(crate) fn places(&self) -> ClusterNames {
         let nodes = self.cluster.nodes.iter();
         ClusterNames {
             nodes: nodes.clone().map(|node| format!("n{}", node.id)).collect(),
@@ -73,7 +73,7 @@ impl TestCluster {
     }
 
     /// Nodes that have ended without being stopped.
-    pub(in crate::lab) fn crashed_nodes(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn crashed_nodes(&self) -> anyhow::Result<Vec<String>> {
         let stopped = stopped_nodes::stopped_nodes(&self.folder);
         let mut crashed = Vec::new();
         for node in &self.cluster.nodes {
@@ -85,7 +85,7 @@ impl TestCluster {
     }
 
     /// Stops and removes a temporary cluster.
-    pub(in crate::lab) async fn close(self) -> Result<(), Failure> {
+    pub(crate) async fn close(self) -> Result<(), Failure> {
         match self.temporary {
             Some(temporary) => Ok(temporary.end().await?),
             None => Ok(()),

@@ -3,6 +3,7 @@
 mod chaos;
 mod leftovers;
 pub(crate) mod runner;
+pub(crate) mod scenario;
 mod summary;
 mod surroundings;
 mod verdicts;

@@ -18,7 +18,7 @@ use crate::lab::run::report::{self, FinishedRun};
 use crate::lab::run::test_cluster::TestCluster;
 use crate::lab::run::{DEFAULT_SEED, results};
 use crate::terminal::output::print_line;
-use crate::testing::with::WithArgs;
+use crate::with::WithArgs;
 
 /// Measures all requests of a command that took this long.
 pub(super) fn timeline(

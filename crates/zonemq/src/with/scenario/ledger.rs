@@ -9,7 +9,7 @@ use ::http::Request;
 use bytes::Bytes;
 use zonemq_regional::Exchange;
 
-use super::fields;
+use crate::application::fields;
 
 /// The maximum number of requests that are recorded; later ones are only counted. A record takes about 100 bytes, and
 /// as much again for each message.

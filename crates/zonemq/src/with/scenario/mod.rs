@@ -1,7 +1,6 @@
 //! `zonemq with --scenario`: runs a command at a regional address while the faults of a scenario happen, and prints a
 //! summary of its requests. It can also measure the requests, and check the scenario's expectations.
 
-mod fields;
 mod ledger;
 mod leftovers;
 mod results;
@@ -26,16 +25,16 @@ use zonemq_workload::{Recorder, Stopwatch, check_expectations};
 use self::ledger::Ledger;
 use self::summary::Summary;
 use self::traffic::Requests;
-use super::fault;
-use super::run::fault_driver::FaultDriver;
-use super::run::observer::Observer;
-use super::run::test_cluster::TestCluster;
-use super::run::{self, DEFAULT_SEED, Engine, messages};
 use crate::failure::Failure;
 use crate::files::report_file;
+use crate::lab::fault;
+use crate::lab::run::fault_driver::FaultDriver;
+use crate::lab::run::observer::Observer;
+use crate::lab::run::test_cluster::TestCluster;
+use crate::lab::run::{self, DEFAULT_SEED, Engine, messages};
 use crate::terminal::output::{print_error, print_line};
-use crate::testing::with::WithArgs;
-use crate::testing::with::runner::{Entry, Runner};
+use crate::with::WithArgs;
+use crate::with::runner::{Entry, Runner};
 
 /// The capacity of the channel for requests that have ended, and are not in the ledger yet.
 const WAITING_REQUESTS: usize = 256;

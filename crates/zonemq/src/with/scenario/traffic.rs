@@ -9,9 +9,9 @@ use zonemq_recording::micros;
 use zonemq_regional::Exchange;
 use zonemq_report::{Call, CallEnd, Deletion, DueSends, Measurements, MessageLog};
 
-use super::fields;
 use super::ledger::{INVOCATION, hash, is_send};
 use super::leftovers::QueueCount;
+use crate::application::fields;
 
 /// The maximum number of requests that are measured. Each takes about a kilobyte.
 pub(super) const MAX_MEASURED: usize = 500_000;

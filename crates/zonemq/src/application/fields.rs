@@ -7,14 +7,14 @@ use serde_json::Value;
 use zonemq_sqs::named_operation;
 
 /// The name of a request's operation. It has only letters, because it is printed.
-pub(super) fn operation(request: &Request<Bytes>) -> String {
+pub(crate) fn operation(request: &Request<Bytes>) -> String {
     let name = named_operation(request).map(String::from);
     let is_name = |name: &String| name.len() < 64 && name.bytes().all(|it| it.is_ascii_alphabetic());
     name.filter(is_name).unwrap_or_else(|| "other requests".to_owned())
 }
 
 /// The values of a parameter of a request, or of the entries of its batch.
-pub(super) fn of_request(request: &Request<Bytes>, name: &str) -> Vec<String> {
+pub(crate) fn of_request(request: &Request<Bytes>, name: &str) -> Vec<String> {
     if let Ok(json) = serde_json::from_slice(request.body()) {
         return of_json(&json, "Entries", name);
     }
@@ -28,7 +28,7 @@ pub(super) fn of_request(request: &Request<Bytes>, name: &str) -> Vec<String> {
 }
 
 /// The value of an attribute that a request gives to its queue.
-pub(super) fn attribute(request: &Request<Bytes>, name: &str) -> Option<String> {
+pub(crate) fn attribute(request: &Request<Bytes>, name: &str) -> Option<String> {
     if let Ok(json) = serde_json::from_slice::<Value>(request.body()) {
         return text(&json["Attributes"][name]);
     }
@@ -38,7 +38,7 @@ pub(super) fn attribute(request: &Request<Bytes>, name: &str) -> Option<String> 
 }
 
 /// The name of the queue of a request; empty if it has none.
-pub(super) fn queue(request: &Request<Bytes>) -> String {
+pub(crate) fn queue(request: &Request<Bytes>) -> String {
     let url = of_request(request, "QueueUrl").pop();
     let url = url.as_deref().unwrap_or(request.uri().path());
     let name = url.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
@@ -47,17 +47,17 @@ pub(super) fn queue(request: &Request<Bytes>) -> String {
 }
 
 /// The bodies that a request sends or publishes.
-pub(super) fn bodies(request: &Request<Bytes>) -> Vec<String> {
+pub(crate) fn bodies(request: &Request<Bytes>) -> Vec<String> {
     ["MessageBody", "Message"].map(|name| of_request(request, name)).concat()
 }
 
 /// The values of a field of the messages in a response.
-pub(super) fn of_messages(response: &[u8], name: &str) -> Vec<String> {
+pub(crate) fn of_messages(response: &[u8], name: &str) -> Vec<String> {
     of_entries(response, "Messages", name)
 }
 
 /// The values of a field of a response, or of the entries of its `list`.
-pub(super) fn of_entries(response: &[u8], list: &str, name: &str) -> Vec<String> {
+pub(crate) fn of_entries(response: &[u8], list: &str, name: &str) -> Vec<String> {
     if let Ok(json) = serde_json::from_slice(response) {
         return of_json(&json, list, name);
     }
@@ -82,7 +82,7 @@ fn text(json: &Value) -> Option<String> {
 }
 
 /// The text that was published, if a body is the envelope of a topic; otherwise the body.
-pub(super) fn without_envelope(body: String) -> String {
+pub(crate) fn without_envelope(body: String) -> String {
     let envelope: Value = serde_json::from_str(&body).unwrap_or_default();
     let message = envelope["Message"].as_str();
     message.filter(|_| envelope["TopicArn"].is_string()).map_or(body, str::to_owned)

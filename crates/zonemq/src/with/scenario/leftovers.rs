@@ -8,7 +8,7 @@ use zonemq_admin::messages::Peeked;
 use zonemq_recording::micros;
 use zonemq_workload::Recorder;
 
-use super::fields;
+use crate::application::fields;
 use crate::client::status::best_node;
 use crate::client::view::View;
 use crate::failure::Failure;

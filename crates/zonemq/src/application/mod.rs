@@ -1,0 +1,3 @@
+//! The application of the user, beside a local cluster.
+
+pub(crate) mod fields;
