@@ -12,7 +12,7 @@ const VERDICTS = {
   unknown: { words: () => "The verdict is unknown", mark: "M8 9 a4 4 0 1 1 5 4 q-1 .5 -1 2 M12 18 v1" },
 };
 
-// The judge does not see the requests of an application. Its report opens with the expectations, or with what happened.
+// The judge does not see the requests of an application. Its report opens with the outcome of the command.
 const isJudged = run.verdict.kind !== "not_judged";
 
 function headline() {
@@ -23,6 +23,7 @@ function headline() {
   document.getElementById("headline").append(
     element("p", { class: "eyebrow" }, "zonemq · cluster run"),
     element("h1", {}, title),
+    document.getElementById("command").content.cloneNode(true),
     ...(run.question === "" ? [] : [element("p", { id: "question", class: "lead" }, run.question)]),
     ...(isJudged ? [verdictLine()] : []),
     ...expectations(),

@@ -30,6 +30,10 @@ impl Comparison {
             [title.to_owned()].into_iter().chain(cells).collect()
         };
         let mut rows = vec![row("Verdict", &|run| run.verdict.name().to_owned())];
+        if self.0.iter().any(|(_, run)| run.command.is_some()) {
+            let outcome = |run: &Timeline| run.command.as_ref().map(|it| if it.passed { "passed" } else { "failed" });
+            rows.push(row("Command", &|run| outcome(run).unwrap_or_default().to_owned()));
+        }
         if self.0.iter().any(|(_, run)| !run.expectations.is_empty()) {
             let missed = |run: &Timeline| run.expectations.iter().filter(|it| !it.met).count();
             rows.push(row("Expectations missed", &|run| missed(run).to_string()));

@@ -5,12 +5,13 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 use zonemq_plot::escaped;
 
-const STYLES: [&str; 6] = [
+const STYLES: [&str; 7] = [
     include_str!("../page/colours.css"),
     include_str!("../page/controls.css"),
     include_str!("../page/text.css"),
     include_str!("../page/figures.css"),
     include_str!("../page/plots.css"),
+    include_str!("../page/command.css"),
     zonemq_plot::STYLE,
 ];
 

@@ -1,5 +1,6 @@
 //! The report of a run: [`render`] turns a [`Timeline`] into one self-contained HTML page. A [`Comparison`] and a
-//! [`Sweep`] show the [`Measurements`] of several runs, in pages without a script.
+//! [`Sweep`] show the [`Measurements`] of several runs, in pages without a script. [`application`] is the part about a
+//! user's own command.
 //!
 //! The report consists of the files in `page/`: the template `page.html`, the `.css` files, and the `.js` files, which
 //! are joined into one module in this order, so a file can use definitions of earlier ones:
@@ -32,6 +33,7 @@
 //! `cargo run -p zonemq-report --example sample > page.html` creates a sample page, and `tests/browser` tests it in a
 //! real browser.
 
+pub mod application;
 mod comparison;
 mod due_sends;
 mod expectation;

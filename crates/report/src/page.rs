@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use zonemq_recording::Progress;
 
+use crate::application::CommandRun;
 use crate::html::{self, hash};
 use crate::leaders::LedTerm;
 use crate::measurements::Measurements;
@@ -56,6 +57,7 @@ pub fn render(timeline: &Timeline) -> String {
         .replacen("{{policy}}", &policy, 1)
         .replacen("{{style}}", &style, 1)
         .replacen("{{script}}", &script, 1)
+        .replacen("{{command}}", &escape_braces(timeline.command.as_ref().map_or_default(CommandRun::html)), 1)
         .replacen("{{opening}}", &escape_braces(sections::opening(timeline)), 1)
         .replacen("{{queues}}", &escape_braces(sections::queues(timeline)), 1)
         .replacen("{{clients}}", &escape_braces(sections::clients(timeline)), 1)

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use zonemq_recording::{Node, Progress, RoleChange, Rpc};
 
+use crate::application::CommandRun;
 use crate::expectation::{EXPECTATION_MISSED, Expectation};
 use crate::group_leaders::LeaderChange;
 use crate::measurements::Measurements;
@@ -38,6 +39,9 @@ pub struct Timeline {
     pub seed: Option<u64>,
     /// The command that repeats the run.
     pub replay: Option<String>,
+    /// The user's command, if it has taken the place of the scenario's clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<CommandRun>,
     pub verdict: Verdict,
     /// The limits that the scenario sets for figures.
     #[serde(default)]

@@ -78,6 +78,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         conditions: vec![format!("A limit is small: {HOSTILE}.")],
         seed: Some(u64::MAX - 58),
         replay: Some("cargo sim run leader-power-loss --seed 18446744073709551557 --only 1,2".to_owned()),
+        command: None,
         verdict: Verdict::Violation { violations },
         summary: format!("{} calls were judged in 9 queues; 2 promises of 12 were broken.", calls.len()),
         end: END,
