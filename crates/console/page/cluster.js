@@ -7,8 +7,8 @@ import { renewSession } from "./session.js";
 const FOLLOW_MILLIS = 500;
 
 export const cluster = {
-  // The latest event: { from, nodes: [{ id, zone, api, why, seen }], stopped, diagnosis, description, memory_warnings
-  // }.
+  // The latest event: { from, nodes: [{ id, zone, api, why, seen }], stopped, copies, diagnosis, description,
+  // memory_warnings }.
   picture: null,
   connected: false,
 };
@@ -103,6 +103,10 @@ export function faults() {
 
 // The faults that have killed or paused nodes: { number, words, how, nodes, until_unix_millis }.
 export const stops = () => cluster.picture?.stopped ?? [];
+
+// The names of the application's copies in a zone, such as worker.1.
+export const copiesIn = (zone) =>
+  (cluster.picture?.copies ?? []).filter((it) => it.zone === zone).map(({ name }) => name);
 
 // All faults. Those of links, disks and clients have `effects`, and those of processes have `nodes`.
 export const allFaults = () => [...faults(), ...stops()].sort((a, b) => a.number - b.number);

@@ -88,7 +88,9 @@ function drawTarget() {
   if (isFirst && !isSharded() && leader() !== undefined) form.target.value = `n${leader().id}`;
   const target = all.find(({ name }) => name === form.target.value);
   byId("lab-command").hidden = target.processes === undefined;
-  say(byId("lab-command").lastElementChild, `zonemq fault kill ${target.processes} --for 20s`);
+  const [command, copies] = byId("lab-command").children;
+  say(command, `zonemq fault kill ${target.processes} --for 20s`);
+  say(copies, target.copies?.length > 0 ? `That also kills ${target.copies.join(", ")}.` : "");
   drawFaultOptions(target);
 }
 

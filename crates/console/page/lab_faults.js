@@ -1,7 +1,7 @@
 // The faults that the lab offers for a zone, a node, a link or a queue group.
 
 import { both, HELD, isolated } from "./breaking.js";
-import { cluster, groups, names } from "./cluster.js";
+import { cluster, copiesIn, groups, names } from "./cluster.js";
 import { votersOf } from "./map.js";
 
 // Cuts the links between these nodes and all others.
@@ -10,7 +10,8 @@ function cutOff(ids) {
   return ids.flatMap((id) => others.flatMap((other) => both(id, other, HELD)));
 }
 
-function nodeFaults(name, ids, millis) {
+// `copies` are the effects on the application, if it is cut off together with the nodes.
+function nodeFaults(name, ids, millis, copies) {
   const disks = ids.map((node) => ({ on: "disk", node, rule: { fsync_millis: millis } }));
   const clients = ids.map((node) => ({
     on: "clients",
@@ -18,7 +19,7 @@ function nodeFaults(name, ids, millis) {
     rule: { requests: "held", answers: "held" },
   }));
   return [
-    { name: "Cut it off", words: `isolate ${name}`, effects: cutOff(ids) },
+    { name: "Cut it off", words: `isolate ${name}`, effects: [...cutOff(ids), ...copies] },
     {
       name: ids.length === 1 ? "Slow its disk" : "Slow its disks",
       words: `slow-disk ${name} by ${millis} ms`,
@@ -59,24 +60,34 @@ function groupFaults(group) {
 }
 
 // All targets. Each has a `name`, and `faults(millis)`, where `millis` is the delay of slow disks and links. Zones and
-// nodes also have `processes`, their target in `zonemq fault kill`.
+// nodes also have `processes`, their target in `zonemq fault kill`, and the `copies` that die with them.
 export function targets() {
   const { nodes } = cluster.picture;
   const ids = nodes.map(({ id }) => id);
   const inZone = (zone) => nodes.filter((node) => node.zone === zone).map(({ id }) => id);
-  const processTarget = (name, nodeIds) => ({
-    name,
-    faults: (millis) => nodeFaults(name, nodeIds, millis),
-    processes: nodeIds.map((id) => `n${id}`).join(","),
+  const nodeTarget = (id) => ({
+    name: `n${id}`,
+    faults: (millis) => nodeFaults(`n${id}`, [id], millis, []),
+    processes: `n${id}`,
   });
+  const zoneTarget = (zone) => {
+    const copies = copiesIn(zone);
+    // With a majority of the nodes, the zone's copies would still reach the queues.
+    const isCutOff = copies.length > 0 && 2 * inZone(zone).length <= ids.length;
+    const effects = isCutOff ? [{ on: "copies", zone, rule: HELD }] : [];
+    return {
+      name: `zone ${zone}`,
+      faults: (millis) => nodeFaults(`zone ${zone}`, inZone(zone), millis, effects),
+      processes: `zone:${zone}`,
+      copies,
+    };
+  };
   return [
-    ...[...new Set(nodes.map(({ zone }) => zone))].map((zone) =>
-      processTarget(`zone ${zone}`, inZone(zone)),
-    ),
+    ...[...new Set(nodes.map(({ zone }) => zone))].map(zoneTarget),
     ...groups()
       .slice(1)
       .map((group) => ({ name: `group ${group.group}`, faults: () => groupFaults(group) })),
-    ...ids.map((id) => processTarget(`n${id}`, [id])),
+    ...ids.map(nodeTarget),
     ...ids.flatMap((a, at) =>
       ids
         .slice(at + 1)

@@ -1,6 +1,6 @@
 // Describes the effect of a fault in words: the node's prediction, and the real outcome.
 
-import { allFaults, cluster, groups, isSharded, leader, stops, termAt, votes } from "./cluster.js";
+import { allFaults, cluster, copiesIn, groups, isSharded, leader, stops, termAt, votes } from "./cluster.js";
 import { serves, wholeQueueNames } from "./diagnosis.js";
 import { contentsOf } from "./map.js";
 import { query } from "./requests.js";
@@ -12,7 +12,7 @@ const STATES = { killed: "down", paused: "paused" };
  * @typedef {{ nodes: Record<string, any>[], leader: number | null, effects: object[] }} Situation */
 
 /** A fault of links, disks or clients has `effects`, and one of processes has `nodes` and `how`.
- * @typedef {{ effects?: object[], nodes?: number[], how?: string }} Change */
+ * @typedef {{ effects?: any[], nodes?: number[], copies?: string[], how?: string }} Change */
 
 /** @type {(situation: Situation, fault: Change) => Situation} */
 export const withFault = (before, { effects = [], nodes = [], how }) => ({
@@ -40,9 +40,18 @@ export function situation(excludedFault) {
 export function predict(before, possible) {
   const all = [before, ...possible.map((fault) => withFault(before, fault))];
   return Promise.all(all.map((it) => query("/console/outlook", it))).then(
-    ([now, ...after]) => after.map((it) => difference(now, it)),
+    ([now, ...after]) => after.map((it, place) => difference(now, it) + copiesText(possible[place])),
     (error) => possible.map(() => `No prediction: ${error.message}`),
   );
+}
+
+/** Names the copies of the application that a fault hits.
+ * @type {(fault: Change) => string} */
+function copiesText({ effects = [], copies = [], how }) {
+  if (copies.length > 0) return ` Of the application, this has ${how} ${copies.join(", ")}.`;
+  const hit = effects.filter(({ on }) => on === "copies").flatMap(({ zone }) => copiesIn(zone));
+  if (hit.length === 0) return "";
+  return ` It also hits the requests of ${hit.join(", ")} to the queues, but not their other connections.`;
 }
 
 const groupList = (numbers) => `${numbers.length === 1 ? "group" : "groups"} ${numbers.join(", ")}`;

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_admin::diagnosis::diagnose;
 use zonemq_admin::memory::MemoryUse;
 use zonemq_admin::responses::Status;
-use zonemq_admin::stopped_nodes::Stopped;
+use zonemq_admin::stopped_nodes::Record;
 use zonemq_node::{Answer, Inspector, Member};
 
 use crate::stopped_nodes::StoppedNodes;
@@ -62,7 +62,7 @@ impl Responses {
     }
 
     /// The view with these nodes and faults, and the diagnosis that follows from the responses.
-    fn view(&self, from: u64, nodes: &str, stopped: &[Stopped]) -> Bytes {
+    fn view(&self, from: u64, nodes: &str, record: &Record) -> Bytes {
         let answers = self.nodes.lock();
         let statuses = answers.values().filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());
         let statuses: Vec<Status> = statuses.collect();
@@ -71,8 +71,8 @@ impl Responses {
         let memory = json!(MemoryUse::warnings(memory));
         let description = json!(diagnosis.describe());
         let diagnosis = json!(diagnosis);
-        let stopped = json!(stopped);
-        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"stopped\":{stopped},\"diagnosis\":{diagnosis},\"description\":{description},\"memory_warnings\":{memory}}}\n\n").into()
+        let (stopped, copies) = (json!(record.stopped), json!(record.copies));
+        format!("data: {{\"from\":{from},\"nodes\":{nodes},\"stopped\":{stopped},\"copies\":{copies},\"diagnosis\":{diagnosis},\"description\":{description},\"memory_warnings\":{memory}}}\n\n").into()
     }
 }
 
@@ -138,7 +138,7 @@ async fn publish(
     rounds: &watch::Sender<u64>,
     stopped: &dyn StoppedNodes,
 ) {
-    let mut published = (String::new(), Vec::new());
+    let mut published = (String::new(), Record::default());
     let mut published_at = Instant::now();
     let mut throttled_until = published_at;
     for round in 1..=u64::MAX {
@@ -146,7 +146,7 @@ async fn publish(
         rounds.send_replace(round);
         let _ = timeout_at(at + ROUND_TIMEOUT, responses.all_responded(round, members)).await;
         if let Some(nodes) = responses.nodes(members)
-            && let latest = (nodes, stopped.read().stopped)
+            && let latest = (nodes, stopped.read())
             && (latest != published || published_at.elapsed() >= MAX_PAUSE)
         {
             let view = responses.view(node.config().id, &latest.0, &latest.1);
@@ -175,7 +175,7 @@ mod tests {
         responses.record(1, 1, Ok(r#"{"term":3}"#.to_owned()));
         assert_eq!(responses.nodes(&members), None, "not before all were asked");
         responses.record(2, 1, Err("it is \"gone\"\n".to_owned()));
-        let view = responses.view(1, &responses.nodes(&members).unwrap(), &[]);
+        let view = responses.view(1, &responses.nodes(&members).unwrap(), &Record::default());
         let text = std::str::from_utf8(&view).unwrap();
         let json = text.strip_prefix("data: ").unwrap();
         let json = json.strip_suffix("\n\n").unwrap();

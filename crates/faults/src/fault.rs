@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::chaos::Behaviour;
+use crate::chaos::{Behaviour, Rule};
 use crate::rules::{ClientRule, DiskRule, LinkRule};
 
 /// The maximum number of active faults. More than this indicates a mistake in a script.
@@ -69,13 +69,7 @@ pub enum Effect {
         rule: ClientRule,
     },
     /// Makes queues and topics show a rare behaviour that AWS's documentation permits, on all nodes.
-    Chaos {
-        /// The behaviour.
-        behaviour: Behaviour,
-        /// The name of the queue or topic; `None` for all.
-        #[serde(default)]
-        queue: Option<String>,
-    },
+    Chaos(Rule),
     /// Fails calls that nodes and routers pass on to the emulator of another AWS service.
     Service {
         /// The name of the service in signatures, such as `dynamodb`.
@@ -83,13 +77,21 @@ pub enum Effect {
         /// The share of its calls that fail.
         share: f64,
     },
+    /// Affects requests and responses between the queues and the copies of an application in a zone. Nodes only list this
+    /// effect, and the supervisor of the copies applies it.
+    Copies {
+        /// The zone of the copies.
+        zone: String,
+        /// What happens to their traffic. Only the passage, the latency and the jitter apply.
+        rule: LinkRule,
+    },
 }
 
 impl Effect {
-    /// The behaviour and the name of its queue or topic, if this is an [`Effect::Chaos`].
-    pub fn chaos(&self) -> Option<(Behaviour, Option<String>)> {
+    /// The rule, if this is an [`Effect::Chaos`].
+    pub fn chaos(&self) -> Option<&Rule> {
         match self {
-            Effect::Chaos { behaviour, queue } => Some((*behaviour, queue.clone())),
+            Effect::Chaos(rule) => Some(rule),
             _ => None,
         }
     }
@@ -162,7 +164,10 @@ impl Fault {
         }
         for effect in &self.effects {
             match effect {
-                Effect::Link { rule, .. } => {
+                Effect::Copies { zone, .. } if !(1..=MAX_NAME_BYTES).contains(&zone.len()) => {
+                    return Err(FaultError::OutOfRange("the name of a zone", "1 to 256 bytes"));
+                }
+                Effect::Link { rule, .. } | Effect::Copies { rule, .. } => {
                     if !(0.0..=1.0).contains(&rule.loss) {
                         return Err(FaultError::OutOfRange("loss", "a share from 0 to 1"));
                     }
@@ -178,11 +183,11 @@ impl Fault {
                     let passages = "open, held or swallowed";
                     return Err(FaultError::OutOfRange("the passage of clients", passages));
                 }
-                Effect::Chaos { queue: Some(name), .. } if !(1..=MAX_NAME_BYTES).contains(&name.len()) => {
+                Effect::Chaos(Rule { queue: Some(name), .. }) if !(1..=MAX_NAME_BYTES).contains(&name.len()) => {
                     return Err(FaultError::OutOfRange("the name of a queue or topic", "1 to 256 bytes"));
                 }
                 Effect::Service { service, share } => check_service(service, *share)?,
-                Effect::Disk { .. } | Effect::Clients { .. } | Effect::Chaos { .. } => {}
+                Effect::Disk { .. } | Effect::Clients { .. } | Effect::Chaos(_) => {}
             }
         }
         Ok(())

@@ -98,7 +98,12 @@ impl Forwarder {
         };
         // An isolated node can still serve its own paths, such as its status, so these need no majority.
         let needed = if is_node_path { Reach::Node } else { Reach::Majority };
-        let response = match self.forward(caller, &request, needed).await {
+        let forwarded = if pending.as_ref().is_some_and(|it| it.is_rejected) {
+            Err("An injected fault has kept this request from the cluster. Try again.".to_owned())
+        } else {
+            self.forward(caller, &request, needed).await
+        };
+        let response = match forwarded {
             Ok(response) => response,
             Err(why) if is_node_path => return Refusal::unavailable(why).into_response(),
             Err(why) => {

@@ -34,4 +34,4 @@ mod traffic;
 
 pub use dialer::NodeEncryption;
 pub use router::{RegionalRouter, RouterConfig, StartError};
-pub use traffic::{Exchange, Traffic};
+pub use traffic::{Exchange, Gate, Traffic};

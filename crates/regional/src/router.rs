@@ -56,7 +56,7 @@ pub struct RouterConfig {
     /// Whether the router repeats sends and other requests at the next node if theirs fails. Without this, their clients get
     /// status 503, which tests their own retries. Long polls move on in either case.
     pub repeats: bool,
-    /// Receives a copy of each SQS and SNS request. When this channel is full, the router stops forwarding.
+    /// Receives a copy of each SQS and SNS request. The router forwards nothing before the observer has seen it.
     pub traffic: Option<mpsc::Sender<Traffic>>,
     /// The other AWS emulator of a cluster for tests, and the host names that the origin check trusts. Requests for that
     /// emulator bypass the nodes, and with them their limits and all faults but `fail-service`.

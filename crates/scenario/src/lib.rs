@@ -29,7 +29,7 @@ pub use jobs::{Arrivals, Job, Jobs, MAX_JOBS, Source, WaitFor, WorkQueue, Worker
 pub use kind::Kind;
 pub use links::{InvalidLinks, Links};
 pub use plan::{Fault, NO_DURATION, Origin, Planned, RandomSource, plan};
-pub use read::{ScenarioError, load, parse, source};
+pub use read::{ScenarioError, load, parse, parse_with_processes, source};
 pub use scenario::{Limits, RandomFaults, RunLength, Scenario, Store, TimedFault};
 pub use settings::{Cut, DiskSettings, Network, RaftSettings};
 pub use single::{PREFIX, of_kind};

@@ -3,9 +3,13 @@
 use std::io;
 use std::ops::Range;
 
+use serde::Deserialize;
+use toml::Spanned;
+
 use crate::bundled::BUNDLED;
 use crate::encoding::check_toml_size;
 use crate::kind::Kind;
+use crate::links::Links;
 use crate::scenario::Scenario;
 use crate::single::{PREFIX, of_kind};
 use crate::unknown_kind::UnknownKind;
@@ -63,18 +67,41 @@ pub fn source(name: &str, read: impl FnOnce(&str) -> io::Result<String>) -> Resu
 
 /// Parses a scenario. `file` is its name in errors.
 pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-    toml::from_str(text).map_err(|error| {
-        let start = error.span().map_or(0, |span| span.start);
+    parse_with_processes(file, text, &[])
+}
+
+/// Parses a scenario whose faults may also target the processes and copies with these names.
+pub fn parse_with_processes(file: &str, text: &str, processes: &[&str]) -> Result<Scenario, ScenarioError> {
+    let wrong = |start: usize, problem: String| {
         let before = text.as_bytes().iter().take(start);
-        ScenarioError::Wrong {
-            file: file.to_owned(),
-            line: before.filter(|byte| **byte == b'\n').count() + 1,
-            problem: error
-                .span()
-                .and_then(|it| advice_for_fault_kind(text, it))
-                .or_else(|| advice_for_repeated_table(text))
-                .unwrap_or_else(|| error.message().to_owned()),
-        }
+        ScenarioError::Wrong { file: file.to_owned(), line: before.filter(|byte| **byte == b'\n').count() + 1, problem }
+    };
+    if let Some((start, problem)) = first_wrong_target(text, processes) {
+        return Err(wrong(start, problem));
+    }
+    toml::from_str(text).map_err(|error| {
+        let advice = error.span().and_then(|it| advice_for_fault_kind(text, it));
+        let problem = advice.or_else(|| advice_for_repeated_table(text)).unwrap_or_else(|| error.message().to_owned());
+        wrong(error.span().map_or(0, |span| span.start), problem)
+    })
+}
+
+/// The position of the first target that names neither nodes nor one of these processes, and the reason. Without this check,
+/// any misspelled target would be taken for a process.
+fn first_wrong_target(text: &str, processes: &[&str]) -> Option<(usize, String)> {
+    #[derive(Deserialize)]
+    struct Faults {
+        fault: Vec<Fault>,
+    }
+    #[derive(Deserialize)]
+    struct Fault {
+        target: Spanned<String>,
+    }
+    let Faults { fault } = toml::from_str(text).ok()?;
+    fault.iter().find_map(|Fault { target }| {
+        let others: Vec<&str> = target.get_ref().split(',').filter(|it| !processes.contains(it)).collect();
+        let why = others.join(",").parse::<Links>().err().filter(|_| !others.is_empty())?;
+        Some((target.span().start, why.to_string()))
     })
 }
 

@@ -13,6 +13,7 @@ use crate::kind::{Amount, Kind};
 use crate::links::Links;
 use crate::settings::{DiskSettings, Network, RaftSettings, within};
 use crate::size::Size;
+use crate::target::Target;
 use crate::workload::Load;
 
 /// A cluster, its clients, and the faults that happen to it.
@@ -210,7 +211,8 @@ pub struct TimedFault {
 #[serde(deny_unknown_fields)]
 struct WrittenFault {
     kind: Kind,
-    target: Links,
+    /// Its meaning depends on the kind.
+    target: String,
     #[serde(deserialize_with = "seconds")]
     at: Duration,
     #[serde(default, deserialize_with = "some_seconds")]
@@ -225,6 +227,12 @@ impl TryFrom<WrittenFault> for TimedFault {
 
     fn try_from(written: WrittenFault) -> Result<TimedFault, String> {
         let WrittenFault { kind, target, at, every, lasts, amount } = written;
+        let target = match target.parse::<Links>() {
+            Ok(Links::Of(_)) | Err(_) if matches!(kind, Kind::Kill | Kind::Pause) => {
+                Links::Of(Target::parse_with_processes(&target).map_err(|why| why.to_string())?)
+            }
+            parsed => parsed.map_err(|why| why.to_string())?,
+        };
         if !matches!(target, Links::Of(_)) && !kind.applies_to_links() {
             return Err(format!(
                 "{kind} cannot happen to the link {target}: isolate, half-open, delay, jitter, loss \

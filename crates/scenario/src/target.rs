@@ -36,6 +36,8 @@ pub enum Target {
     List(Vec<Target>),
     /// A service of another emulator, by its name in signatures. Only `fail-service` has this target.
     Service(String),
+    /// A process of a Procfile, or one copy such as `worker.1`. It can only be killed or paused.
+    Process(String),
 }
 
 /// The state of a cluster that is needed to resolve targets.
@@ -81,6 +83,9 @@ pub enum TargetError {
     /// A service has no nodes.
     #[error("{0} is a service, which only fail-service can hit")]
     NoNodes(Target),
+    /// The target is a name, and there is no Procfile.
+    #[error(transparent)]
+    NoProcess(InvalidTarget),
 }
 
 impl Members {
@@ -141,6 +146,7 @@ impl Target {
                 return Err(TargetError::NoNode(names.join(", ")));
             }
             Target::Service(_) => return Err(TargetError::NoNodes(self.clone())),
+            Target::Process(name) => return Err(TargetError::NoProcess(InvalidTarget(name.clone()))),
             Target::Leader => vec![members.leader()?],
             Target::Follower => {
                 let leader = members.leader()?;
@@ -198,6 +204,26 @@ impl Target {
         }
     }
 
+    /// Parses the target of a fault that stops processes. A name that means no nodes is taken for a [`Target::Process`].
+    pub fn parse_with_processes(text: &str) -> Result<Target, InvalidTarget> {
+        if text.contains(',') {
+            return text.split(',').map(Target::parse_with_processes).collect::<Result<_, _>>().map(Target::List);
+        }
+        let is_name = !text.is_empty() && text.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
+        match text.parse() {
+            Ok(Target::Service(_)) | Err(_) if is_name => Ok(Target::Process(text.to_owned())),
+            parsed => parsed,
+        }
+    }
+
+    /// The targets of a list, or else this one.
+    pub fn parts(&self) -> Vec<&Target> {
+        match self {
+            Target::List(all) => all.iter().flat_map(Target::parts).collect(),
+            single => vec![single],
+        }
+    }
+
     /// Whether it is a zone. Clients in the zone are then affected, too.
     pub fn is_zone(&self) -> bool {
         matches!(self, Target::Zone(_) | Target::AnyZone | Target::LeaderZone)
@@ -208,8 +234,8 @@ impl Target {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is not a target. For fail-service, use a service such as dynamodb, or service:NAME. Otherwise, use leader, \
-     follower, any, minority, leader-minority, majority, all, leader-zone, zone:NAME, a node's name like n2, or a list \
-     of these"
+     follower, any, minority, leader-minority, majority, all, leader-zone, zone:NAME, a node's name like n2, for kill and \
+     pause also a process of --procfile, or a list of these"
 )]
 pub struct InvalidTarget(String);
 
@@ -260,6 +286,7 @@ impl fmt::Display for Target {
             Target::All => f.write_str("all"),
             Target::Zone(name) => write!(f, "zone:{name}"),
             Target::Service(name) => f.write_str(&service::target_of(name)),
+            Target::Process(name) => f.write_str(name),
             Target::AnyZone => f.write_str("zone:?"),
             Target::LeaderZone => f.write_str("leader-zone"),
             Target::List(targets) => {

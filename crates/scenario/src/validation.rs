@@ -112,7 +112,7 @@ impl ClusterNames {
             | Target::All
             | Target::AnyZone
             | Target::LeaderZone => true,
-            Target::Service(_) => false,
+            Target::Service(_) | Target::Process(_) => false,
         }
     }
 

@@ -168,6 +168,14 @@ pub fn signed_service(request: &Request<Bytes>) -> Option<&str> {
     scope_of(request).map(|scope| scope.service)
 }
 
+/// The header in which AWS SDKs send the same value with each attempt of a call.
+pub const INVOCATION_ID: &str = "amz-sdk-invocation-id";
+
+/// The access key that a request's signature names. The signature is not verified.
+pub fn claimed_access_key(request: &Request<Bytes>) -> Option<&str> {
+    scope_of(request).map(|scope| scope.access_key)
+}
+
 #[derive(Clone, Copy)]
 struct CredentialScope<'r> {
     access_key: &'r str,

@@ -11,7 +11,7 @@ use crate::defaults::Defaults;
 use crate::protocol::query;
 
 pub use crate::arn::{arn_of as arn_of_queue, arn_of_topic, is_partition_of, queue_of_arn};
-pub use crate::caller::signed_service;
+pub use crate::caller::{INVOCATION_ID, claimed_access_key, signed_service};
 pub use crate::envelope::envelope;
 pub use crate::message_attributes::is_number;
 pub use crate::protocol::query::write_text;

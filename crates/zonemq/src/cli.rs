@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
+use crate::application::host::HostArgs;
 use crate::lab::bench::BenchArgs;
 use crate::lab::check::CheckArgs;
 use crate::lab::compare::CompareArgs;
@@ -19,6 +20,7 @@ use crate::operate::check_store::CheckStoreArgs;
 use crate::operate::events::EventsArgs;
 use crate::operate::health::HealthArgs;
 use crate::operate::keys::KeysArgs;
+use crate::operate::logs::LogsArgs;
 use crate::operate::member::MemberArgs;
 use crate::operate::peek::PeekArgs;
 use crate::operate::policy::PolicyArgs;
@@ -30,6 +32,7 @@ use crate::operate::top::TopArgs;
 use crate::operate::trace::TraceArgs;
 use crate::operate::trigger::TriggerArgs;
 use crate::operate::up::UpArgs;
+use crate::operate::wait::WaitArgs;
 use crate::options::{ClusterArgs, DataArgs, EndpointArgs};
 use crate::server::args::NodeArgs;
 use crate::server::router::RouterArgs;
@@ -56,6 +59,10 @@ pub(crate) enum Command {
     With(WithArgs),
     /// Run a server for tests, in a container or as a service of a CI job
     Test(TestArgs),
+    /// Wait until the queues are empty, and the application is idle
+    Wait(WaitArgs),
+    /// Show the output of the application's processes, and of functions
+    Logs(LogsArgs),
     /// Send a message to a queue, and print its id
     Send(SendArgs),
     /// Publish a message to a topic, and print its id
@@ -135,6 +142,9 @@ pub(crate) enum Command {
     /// Call the functions of the queue file for a local cluster that runs in the background
     #[command(hide = true)]
     Functions(DataArgs),
+    /// Serve the regional address of a local cluster, and supervise the processes of its Procfile
+    #[command(hide = true)]
+    Application(HostArgs),
     /// Write a man page for each command
     #[command(hide = true)]
     ManualPages {

@@ -59,6 +59,7 @@ impl From<TargetError> for Failure {
             | TargetError::NoZone(..)
             | TargetError::TooSmall(_)
             | TargetError::NoNodes(_)
+            | TargetError::NoProcess(_)
             | TargetError::NoLink(_) => Failure::Usage(unmet.to_string()),
         }
     }

@@ -11,8 +11,8 @@ use crate::cli::Cli;
 
 /// The commands by task, for `--help` and `docs/commands.md`.
 pub(crate) const GROUPS: [(&str, &str); 7] = [
-    ("for development and tests", "up down send publish trigger with test"),
-    ("for inspecting a cluster", "status top health console peek trace events"),
+    ("for development and tests", "up down send publish trigger with wait test"),
+    ("for inspecting a cluster", "status top health console logs peek trace events"),
     ("for running a cluster", "node router member scale spread"),
     ("for security", "cluster-key keys policy ca"),
     ("for backup and recovery", "backup restore webhooks check-store recover"),
@@ -29,6 +29,8 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("console", &["publish events paid --create"]),
     ("functions", &["trigger orders --url http://localhost:3002/2015-03-31/functions/shop-dev-charge/invocations"]),
     ("testing", &["with -- pytest"]),
+    ("chaos", &["wait orders"]),
+    ("chaos", &["logs --follow worker"]),
     ("testing", &["test --port 4566"]),
     ("monitor", &["status"]),
     ("console", &["top"]),
@@ -54,7 +56,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("teaching", &["learn minority"]),
     ("teaching", &["sandbox power"]),
     ("scripts", &["play minority --without wait-for-commit"]),
-    ("faults", &["fault kill leader --for 10s", "fault partition 'a|b,c'", "fault isolate zone:b", "fault cut 'n1->n3'", "fault slow n1-n2 --latency 20ms", "fault half-open n1-n2", "fault refuse 'all->leader'", "fault slow-disk n2 --fsync 500ms", "fault throttled-disk all --bytes-per-second 2000000", "fault disk-full leader", "fault cut-clients zone:a", "fault lose-responses leader", "fault chaos redelivery orders", "fault fail-service dynamodb --for 30s", "fault pause n2", "fault resume n2", "fault restart n2", "fault undo 1", "fault heal", "fault status"]),
+    ("faults", &["fault kill leader --for 10s", "fault partition 'a|b,c'", "fault isolate zone:b", "fault cut 'n1->n3'", "fault slow n1-n2 --latency 20ms", "fault half-open n1-n2", "fault refuse 'all->leader'", "fault slow-disk n2 --fsync 500ms", "fault throttled-disk all --bytes-per-second 2000000", "fault disk-full leader", "fault cut-clients zone:a", "fault lose-responses leader", "fault chaos redelivery orders", "fault fail-service dynamodb --for 30s", "fault pause n2", "fault stop-workers zone:a", "fault resume n2", "fault restart n2", "fault undo 1", "fault heal", "fault status"]),
     ("performance", &["bench mixed --clients 64 --duration 10s"]),
     ("scenarios", &["run leader-kill --report out.html"]),
     ("experiments", &["sweep retry-storm --set arrivals.attempts=1,2 --report out.html"]),
@@ -66,8 +68,8 @@ const EXAMPLES: &[(&str, &[&str])] = &[
 /// Commands with too many options for a screen, each with the options that its `-h` shows.
 #[rustfmt::skip]
 const COMMON_OPTIONS: [(&str, &str); 5] = [
-    ("up", "data zones nodes-per-zone port fresh detach queues json"),
-    ("with", "zones regional scenario queues port chaos"),
+    ("up", "data zones nodes-per-zone port fresh detach queues procfile json"),
+    ("with", "zones regional scenario queues procfile port chaos"),
     ("test", "port queues init-scripts chaos json"),
     ("node", "data cluster id member join zone bootstrap cluster-key"),
     ("bench", "data endpoint clients duration rate body batch json"),

@@ -288,6 +288,11 @@ pub(crate) fn now() -> UnixSeconds {
     UnixSeconds(RealWorld::new().clock().now_millis() / 1_000)
 }
 
+/// Milliseconds since 1970.
+pub(crate) fn now_millis() -> u64 {
+    RealWorld::new().clock().now_millis()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -68,6 +68,7 @@ fn run() -> ExitCode {
     let runtime = match &command {
         Command::Node(args) => server::threads::runtime(args.threads),
         Command::Router(args) => server::threads::runtime(args.threads),
+        Command::Application(args) => server::threads::runtime(args.threads),
         Command::Container(args) => server::threads::runtime(args.threads),
         _ => server::threads::runtime_of_command(),
     };
@@ -80,9 +81,9 @@ fn run() -> ExitCode {
 
 /// Whether the command serves until it is stopped, so that it must not wait for the reader of its output.
 fn is_server(command: &Command) -> bool {
-    use Command::{Container, Functions, Node, Router, Test, Trigger, Up};
+    use Command::{Application, Container, Functions, Node, Router, Test, Trigger, Up};
     match command {
-        Node(_) | Router(_) | Container(_) | Test(_) | Trigger(_) | Functions(_) => true,
+        Node(_) | Router(_) | Container(_) | Test(_) | Trigger(_) | Functions(_) | Application(_) => true,
         Up(args) => !args.detach,
         _ => false,
     }
@@ -114,6 +115,9 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Publish(args) => operate::send::publish(args).await,
         Command::Trigger(args) => operate::trigger::run(args).await,
         Command::Functions(args) => operate::trigger::detached::run(args).await,
+        Command::Application(args) => application::host::run(args).await,
+        Command::Wait(args) => operate::wait::run(args).await,
+        Command::Logs(args) => operate::logs::run(args).await,
         Command::Status(args) => operate::status::run(args).await,
         Command::Top(args) => operate::top::run(args).await,
         Command::Peek(args) => operate::peek::run(args).await,
@@ -151,10 +155,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Compare(args) => lab::compare::run(&args),
         Command::Sweep(args) => return Ok(verdict_exit_code(lab::sweep::run(&args).await)),
         Command::Run(args) => return Ok(verdict_exit_code(lab::run::run(&args).await)),
-        Command::With(args) if args.scenario.is_some() => {
-            return Box::pin(with::scenario::run(args)).await;
-        }
-        Command::With(args) => return with::run(args).await,
+        Command::With(args) => return Box::pin(with::run(args)).await,
     };
     done.map(|()| ExitCode::SUCCESS)
 }

@@ -5,6 +5,9 @@
 //! commands and replies and by issuing ordinary commands of its own. The state machine knows nothing of chaos. The
 //! ledger decides whether a request is affected, and records what was done.
 
+mod failed_calls;
+mod overlap;
+
 use std::time::Duration;
 
 use zonemq_faults::chaos::Behaviour;
@@ -19,6 +22,7 @@ use zonemq_requests::RequestIdentity;
 
 use super::chaos_commands::{DUPLICATE_BIT, deleted_by, for_each_handle, request_of};
 use crate::fault_injection::chaos::Chaos;
+use crate::fault_injection::chaos::client::Client;
 use crate::fault_injection::chaos::ledger::Request;
 use crate::routing::dispatcher::{Dispatcher, Unavailable};
 
@@ -30,6 +34,9 @@ const RECEIVES_IF_REDELIVERED: u32 = 2;
 const OVERTAKE_WAIT: Duration = Duration::from_millis(100);
 
 type Executed = Result<Reply, Unavailable>;
+
+/// The behaviour that answers a request with a server error.
+pub(crate) struct Failed(pub(crate) Behaviour);
 
 fn messages_of(outcome: Outcome) -> Vec<Notified> {
     match outcome {
@@ -55,40 +62,55 @@ fn allows_deliveries(queue: &QueueDescription, deliveries: u32) -> bool {
 }
 
 impl Chaos {
-    /// Executes the command of an operation. Returns `None` if the client is to get a server error instead.
+    /// Executes the command of an operation, unless the client is to get a server error.
     pub(crate) async fn execute(
         &self,
         dispatcher: &Dispatcher,
-        operation: &'static str,
+        (operation, client): (&'static str, Client),
         command: &mut Command,
         by: Option<&Requester>,
         identity: Option<&RequestIdentity>,
-    ) -> Option<Executed> {
+    ) -> Result<Executed, Failed> {
         self.locked().ledger.count_request();
-        let Some(request) = request_of(command, operation) else {
+        let Some(request) = request_of(command, operation).filter(|_| !client.is_spared) else {
             let executed = dispatcher.execute_borrowed(command, by).await;
             if let (Ok(Ok(_)), Some(deleted)) = (&executed, deleted_by(command)) {
                 self.locked().ledger.forget(|target| *target == deleted);
             }
-            return Some(executed);
+            return Ok(executed);
         };
         let (behaviour, has_failed) = {
             let mut state = self.locked();
-            for_each_handle(command, |handle| state.ledger.used(handle));
+            for_each_handle(command, |handle| {
+                state.ledger.used(handle);
+                state.holdings.remove(client.access_key, handle);
+            });
             let behaviour = state.behaviour_of(&request.target.name);
             state.ledger.counts(Behaviour::ServerError).chances += 1;
             let has_failed = state.ledger.observe(&request);
             if behaviour == Some(Behaviour::ServerError) && state.ledger.fail_request(&request) {
-                return None;
+                return Err(Failed(Behaviour::ServerError));
             }
             (behaviour, has_failed)
         };
-        let call = Call { chaos: self, dispatcher, by, request, behaviour };
-        Some(match &*command {
+        let call = Call { chaos: self, dispatcher, by, client, request, behaviour };
+        if let Some(executed) = call.fail_call(command).await? {
+            return Ok(executed);
+        }
+        Ok(match &*command {
             Command::SendMessages { .. } | Command::Publish { .. } if operation.ends_with("Batch") && !has_failed => {
                 call.batch(command).await
             }
-            Command::ReceiveMessages { queue, .. } if !queue.is_fifo() => call.receive(queue, command, identity).await,
+            Command::ReceiveMessages { queue, .. } => {
+                call.release_abandoned().await;
+                let executed = if queue.is_fifo() {
+                    dispatcher.execute_first(command, by, identity).await
+                } else {
+                    call.receive(queue, command, identity).await
+                };
+                call.note_holdings(queue, &executed);
+                executed
+            }
             Command::DeleteMessages { queue, handles } if !queue.is_fifo() => call.delete(queue, handles).await,
             _ => dispatcher.execute_first(command, by, identity).await,
         })
@@ -106,7 +128,7 @@ impl Chaos {
         match (command, request_of(command, operation)) {
             (Command::ReceiveMessages { queue, .. }, Some(request)) if !queue.is_fifo() => {
                 let behaviour = self.locked().behaviour_of(&request.target.name);
-                let call = Call { chaos: self, dispatcher, by, request, behaviour };
+                let call = Call { chaos: self, dispatcher, by, client: Client::default(), request, behaviour };
                 call.received(command, executed?).await
             }
             _ => executed,
@@ -119,6 +141,7 @@ struct Call<'c> {
     chaos: &'c Chaos,
     dispatcher: &'c Dispatcher,
     by: Option<&'c Requester>,
+    client: Client,
     request: Request,
     /// The active behaviour of the request's queue or topic.
     behaviour: Option<Behaviour>,
@@ -185,6 +208,11 @@ impl Call<'_> {
 
     /// Executes a receive from a standard queue, which may return nothing, be reordered, or contain a duplicate.
     async fn receive(&self, queue: &QueueKey, command: &Command, identity: Option<&RequestIdentity>) -> Executed {
+        if self.behaviour == Some(Behaviour::Overlap)
+            && let Some(executed) = self.receive_overlapping(queue, command).await
+        {
+            return executed;
+        }
         if let &Command::ReceiveMessages { wait_time, .. } = command
             && wait_time.is_none_or(|time| time == Seconds(0))
             && self.count_opportunity(Behaviour::EmptyPoll)
@@ -229,6 +257,11 @@ impl Call<'_> {
             let ledger = &mut self.chaos.locked().ledger;
             ledger.hide_own_receive(&mut delivered.message);
             ledger.delivered(&delivered.message);
+        }
+        if let Some(first) = &first
+            && self.count_opportunity(Behaviour::Overlap)
+        {
+            self.offer(queue, first, visibility_timeout).await;
         }
         if let Some(mut copy) = first.filter(|_| should_duplicate && has_room) {
             let original = copy.message.receipt_handle;

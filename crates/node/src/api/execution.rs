@@ -16,12 +16,14 @@ use zonemq_requests::RequestIdentity;
 use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
+use super::chaos::Failed;
 use super::chaos_commands::unmark_duplicates;
 use super::context::ApiContext;
 use super::service_call::Call;
 use super::template_queues::create_with_dead_letter_queue;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
+use crate::fault_injection::chaos::client::Client;
 use crate::mistakes::Named;
 
 /// A call that failed without effect, possibly because its queue does not exist. The call is kept, so that the handler can
@@ -54,6 +56,8 @@ pub(super) struct Mode<'a> {
     pub(super) chaos: Option<&'a Chaos>,
     /// The identity under which a regional router may send the request to another node, or is doing so.
     pub(super) identity: Option<&'a RequestIdentity>,
+    /// The sender, if chaos was awake when the request arrived.
+    pub(super) client: Option<&'a Client>,
 }
 
 impl<'a> Mode<'a> {
@@ -66,7 +70,7 @@ impl<'a> Mode<'a> {
                 || (chaos.is_awake() && node.authenticator.requires_signatures());
             !is_exempt
         });
-        Mode { chaos, identity }
+        Mode { chaos, identity, client: None }
     }
 }
 
@@ -119,12 +123,14 @@ pub(super) async fn answer_in(
     let awake_chaos = mode.chaos.filter(|it| it.is_awake());
     // The rare paths are boxed, so that the future of a send stays small.
     let mut reply = if let Some(chaos) = awake_chaos {
-        let executing = chaos.execute(dispatcher, call.operation(), &mut command, by, mode.identity);
-        let Some(reply) = Box::pin(executing).await else {
-            let why = "The chaos behaviour server-error has failed this request. Try again.";
-            return Ok(call.unavailable(why, request_id));
-        };
-        reply
+        let request = (call.operation(), mode.client.copied().unwrap_or_default());
+        match Box::pin(chaos.execute(dispatcher, request, &mut command, by, mode.identity)).await {
+            Ok(reply) => reply,
+            Err(Failed(behaviour)) => {
+                let why = format!("The chaos behaviour {behaviour} has failed this request. Try again.");
+                return Ok(call.unavailable(&why, request_id));
+            }
+        }
     } else if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) {
         Box::pin(dispatcher.describe_settings(&command, by)).await
     } else if let Some(identity @ RequestIdentity::Other(repeat)) = mode.identity

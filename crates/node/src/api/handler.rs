@@ -30,6 +30,7 @@ use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
 use super::service_call::{self, Call};
 use crate::access::authentication::verified_caller;
+use crate::fault_injection::chaos::client::Client;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::mistakes::Mistake;
 use crate::policies::condition_keys::with_headers;
@@ -47,6 +48,8 @@ struct Decoded {
     /// The raw request, kept if it may have to be decoded again for another queue (see `queue_lookup`).
     kept: Option<Box<KeptRequest>>,
     sender: Sender,
+    /// Read only while chaos is awake.
+    client: Option<Box<Client>>,
 }
 
 /// The kind of program that has sent a request, according to its `User-Agent`.
@@ -214,11 +217,12 @@ async fn read<'a>(
     {
         chaos.decoded(call, &request);
     }
+    let client = node.config.chaos().map(|_| Box::new(Client::of(&request)));
     let kept_identity = queue_lookup::may_be_needed(node, &call).then(|| identity.clone());
     let by = verified_caller(identity, transport(&request), &node.defaults);
     let by = by.map(|by| Box::new(with_headers(by, request.headers())));
     let kept = kept_identity.map(|identity| Box::new(KeptRequest { request, identity }));
-    Ok(Decoded { call, by, kept, sender })
+    Ok(Decoded { call, by, kept, sender, client })
 }
 
 /// Authenticates the caller, and reads the body into `request`. A caller that can be rejected by the headers alone is
@@ -282,7 +286,7 @@ fn check_link(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>, call:
 async fn answer(
     node: &ApiContext,
     caller: IpAddr,
-    Decoded { call, by, kept, sender }: Decoded,
+    Decoded { call, by, kept, sender, client }: Decoded,
     routed: Option<&RequestIdentity>,
     request_id: &str,
 ) -> Response<Bytes> {
@@ -296,11 +300,11 @@ async fn answer(
         return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
     }
     if sender == Sender::Bridge {
-        let mode = Mode { chaos: None, identity: routed };
+        let mode = Mode { chaos: None, identity: routed, client: None };
         let answered = Box::pin(execution::answer_in(mode, node, caller, call, by, request_id));
         return answered.await.unwrap_or_else(|missed| missed.into_response(request_id));
     }
-    let mode = Mode::of(node, routed);
+    let mode = Mode { client: client.as_deref(), ..Mode::of(node, routed) };
     // If the first attempt found the queue by `queue_lookup`, it may have executed a second command without the
     // router's request id. So a repeat does not look the queue up.
     if let Some(kept) = kept.filter(|_| !routed.is_some_and(RequestIdentity::is_repeat_of_other)) {

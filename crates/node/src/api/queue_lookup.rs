@@ -114,7 +114,7 @@ pub(super) async fn answer(
         Ok(call) => call,
         Err(failure) => return failure.into_response(request_id),
     };
-    let mode = Mode::of(node, mode.identity.and_then(RequestIdentity::if_receive));
+    let mode = Mode { client: mode.client, ..Mode::of(node, mode.identity.and_then(RequestIdentity::if_receive)) };
     let mut answered = execution::answer_in(mode, node, caller, call, by.clone(), request_id).await;
     if let Err(missed) = &answered
         && let Some(template) = elasticmq_file(node).and_then(|it| it.template(&missed.queue.name))

@@ -121,15 +121,13 @@ impl ActiveFaults {
     /// Checks that a new fault leaves each queue with at most one behaviour of chaos.
     fn check_chaos<'f>(&self, new: &Fault, others: impl Iterator<Item = &'f InjectedFault>) -> Result<(), FaultError> {
         let mut active: Vec<_> = others.flat_map(|fault| &fault.effects).filter_map(Effect::chaos).collect();
-        for (behaviour, queue) in new.effects.iter().filter_map(Effect::chaos) {
+        for rule in new.effects.iter().filter_map(Effect::chaos) {
             self.chaos().ok_or(FaultError::ChaosNotAllowed)?;
-            let overlaps = |other: &Option<String>| queue.is_none() || other.is_none() || *other == queue;
-            if let Some((other, _)) =
-                active.iter().find(|(other, other_queue)| *other != behaviour && overlaps(other_queue))
-            {
-                return Err(FaultError::OtherBehaviour(*other));
+            let overlaps = |other: &Option<String>| rule.queue.is_none() || other.is_none() || *other == rule.queue;
+            if let Some(other) = active.iter().find(|it| it.behaviour != rule.behaviour && overlaps(&it.queue)) {
+                return Err(FaultError::OtherBehaviour(other.behaviour));
             }
-            active.push((behaviour, queue));
+            active.push(rule);
         }
         Ok(())
     }
@@ -298,13 +296,14 @@ impl ActiveFaults {
                 Effect::Link { .. }
                 | Effect::Disk { .. }
                 | Effect::Clients { .. }
-                | Effect::Chaos { .. }
+                | Effect::Chaos(_)
+                | Effect::Copies { .. }
                 | Effect::Service { .. } => {}
             }
         }
         self.shared_rules.set(rules);
         if let Some(chaos) = self.chaos() {
-            chaos.set(faults.values().flat_map(|fault| &fault.effects).filter_map(Effect::chaos).collect());
+            chaos.set(faults.values().flat_map(|fault| &fault.effects).filter_map(Effect::chaos).cloned().collect());
         }
         self.changed.notify_one();
     }

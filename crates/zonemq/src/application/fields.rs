@@ -1,5 +1,7 @@
 //! Reads fields from requests and responses of SQS and SNS, in JSON, forms and XML. This module does no I/O.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use ::http::Request;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
@@ -37,13 +39,48 @@ pub(crate) fn attribute(request: &Request<Bytes>, name: &str) -> Option<String> 
     attributes.find_map(|(it, value)| (it == name).then_some(value))
 }
 
+/// The URL of the queue of a request, or else its path.
+pub(crate) fn queue_url(request: &Request<Bytes>) -> String {
+    of_request(request, "QueueUrl").pop().unwrap_or_else(|| request.uri().path().to_owned())
+}
+
 /// The name of the queue of a request; empty if it has none.
 pub(crate) fn queue(request: &Request<Bytes>) -> String {
-    let url = of_request(request, "QueueUrl").pop();
-    let url = url.as_deref().unwrap_or(request.uri().path());
+    let url = queue_url(request);
     let name = url.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     // A queue name has at most 80 characters.
     name.chars().take(80).collect()
+}
+
+/// The name of the topic of a request, or else of its queue.
+pub(crate) fn queue_or_topic(request: &Request<Bytes>) -> String {
+    let arn = ["TopicArn", "TargetArn"].into_iter().find_map(|name| of_request(request, name).pop());
+    // A topic name has at most 256 characters.
+    let name = |arn: String| arn.rsplit(':').next().unwrap_or_default().chars().take(256).collect();
+    arn.map_or_else(|| queue(request), name)
+}
+
+pub(crate) const RECEIVE: &str = "ReceiveMessage";
+
+/// Whether an operation adds messages.
+pub(crate) fn is_send(operation: &str) -> bool {
+    operation.starts_with("SendMessage") || operation.starts_with("Publish")
+}
+
+pub(crate) fn is_delete(operation: &str) -> bool {
+    operation.starts_with("DeleteMessage")
+}
+
+/// Whether a batch has failed entries, although its status is 200.
+pub(crate) fn has_failed_entries(response: &[u8]) -> bool {
+    !of_entries(response, "Failed", "Code").is_empty()
+}
+
+/// A short stand-in for a text, for comparisons within this release.
+pub(crate) fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
 }
 
 /// The bodies that a request sends or publishes.

@@ -5,7 +5,7 @@ use ::http::Method;
 use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use zonemq_admin::responses::FaultList;
-use zonemq_faults::chaos::{Behaviour, Report};
+use zonemq_faults::chaos::{Behaviour, Report, Rule};
 use zonemq_faults::{Effect, Fault};
 
 use super::operator::local_client;
@@ -21,15 +21,15 @@ pub(crate) fn behaviours() -> impl TypedValueParser<Value = Behaviour> {
     PossibleValuesParser::new(values).try_map(named)
 }
 
-/// The description and the effect of the fault, for one queue or topic or for all.
-pub(crate) fn fault(behaviour: Behaviour, queue: Option<&str>) -> (String, Vec<Effect>) {
-    let words = format!("chaos {behaviour} {}", queue.unwrap_or_default());
-    (words.trim_end().to_owned(), vec![Effect::Chaos { behaviour, queue: queue.map(str::to_owned) }])
+/// The description and the effect of the fault.
+pub(crate) fn fault(rule: Rule) -> (String, Vec<Effect>) {
+    let words = format!("chaos {} {}", rule.behaviour, rule.queue.as_deref().unwrap_or_default());
+    (words.trim_end().to_owned(), vec![Effect::Chaos(rule)])
 }
 
-/// Switches a behaviour on for all queues and topics of a new cluster.
-pub(crate) async fn switch_on(folder: &DataFolder, cluster: &Cluster, behaviour: Behaviour) -> Result<(), Failure> {
-    let (words, effects) = fault(behaviour, None);
+/// Switches a behaviour on in a new cluster.
+pub(crate) async fn switch_on(folder: &DataFolder, cluster: &Cluster, rule: Rule) -> Result<(), Failure> {
+    let (words, effects) = fault(rule);
     let fault = Fault { number: 0, words, effects, left_millis: None, keeps_leaders: false, forbids_detours: false };
     let json = serde_json::to_string(&fault).context("the fault cannot be written")?;
     let client = local_client(folder);
@@ -70,6 +70,6 @@ pub(crate) async fn is_off(folder: &DataFolder, cluster: &Cluster) -> bool {
     let response = local_client(folder).get(&url).await;
     response.and_then(|it| it.json::<FaultList>()).is_ok_and(|list| {
         let mut effects = list.faults.iter().flat_map(|fault| &fault.effects);
-        !effects.any(|effect| matches!(effect, Effect::Chaos { .. }))
+        !effects.any(|effect| effect.chaos().is_some())
     })
 }

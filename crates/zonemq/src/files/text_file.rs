@@ -1,7 +1,7 @@
 //! Reads files of users in any encoding that editors write, with a limit for their size that also holds for pipes.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
+use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read, Seek, SeekFrom};
 use std::path::Path;
 
 pub(crate) use zonemq_scenario::decode_text as decode;
@@ -41,6 +41,31 @@ pub(crate) fn bytes(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
 /// Replaces bytes that are not text.
 pub(crate) fn decode_lossy(bytes: &[u8]) -> String {
     with_line_feeds(encoding_rs::UTF_8.decode(bytes).0.into_owned())
+}
+
+/// The end of a program's output that is read for its last lines.
+pub(crate) const TAIL_BYTES: u64 = 16 << 10;
+
+/// The [`last_lines`] of a file with a program's output.
+pub(crate) fn tail(path: &Path, count: usize) -> io::Result<Vec<String>> {
+    let mut bytes = Vec::new();
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+    file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
+    Ok(last_lines(&bytes, count))
+}
+
+/// The last lines of a program's output that are not empty, without their colours.
+pub(crate) fn last_lines(output: &[u8], count: usize) -> Vec<String> {
+    let text = String::from_utf8_lossy(output);
+    let text = console::strip_ansi_codes(&text);
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    lines[lines.len().saturating_sub(count)..].iter().map(|line| (*line).to_owned()).collect()
+}
+
+/// Lines of a program's output as a quotation, each after a line break.
+pub(crate) fn quoted_lines(lines: &[String]) -> String {
+    lines.iter().flat_map(|line| ["\n    | ", line]).collect()
 }
 
 /// Passes the lines of a long file to `consume`, without holding all of them.

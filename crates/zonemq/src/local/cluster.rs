@@ -302,7 +302,7 @@ impl Cluster {
     }
 
     /// The zones in their original order.
-    fn zones(&self) -> Vec<String> {
+    pub(crate) fn zones(&self) -> Vec<String> {
         let mut zones: Vec<String> = Vec::new();
         for node in &self.nodes {
             if !zones.contains(&node.zone) {
@@ -325,7 +325,7 @@ fn ports_from(first: u16, count: usize) -> Result<Vec<u16>, Failure> {
 }
 
 /// `count` consecutive API ports that are free, like their peer ports.
-pub(super) fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
+pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
     const TRIES: usize = 100;
     let world = RealWorld::new();
     let port_count = u64::from(PICKED_PORTS.end - PICKED_PORTS.start);

@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Fails if a server cannot have this address for itself.
-pub(super) fn check_free(address: SocketAddr) -> io::Result<()> {
+pub(crate) fn check_free(address: SocketAddr) -> io::Result<()> {
     drop(TcpListener::bind(address)?);
     // With `SO_REUSEADDR`, macOS and BSD bind one address even if another server listens on all, and the reverse.
     if cfg!(not(target_os = "linux")) && accepts_connections(address) {

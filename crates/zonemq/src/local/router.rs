@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use nix::sys::signal::Signal;
 use tokio::net::TcpStream;
+use tokio::process::Command;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use zonemq_regional::{NodeEncryption, RegionalRouter, RouterConfig, Traffic};
@@ -89,7 +90,33 @@ pub(crate) async fn start(
     lifetime: Lifetime,
 ) -> anyhow::Result<()> {
     let log_file = folder.router_log();
-    let mut command = launch::server("router", folder, &log_file, lifetime)?;
+    let mut command = if folder.application_plan().exists() {
+        // The supervisor of the application must see its requests, so it runs the router in its own process.
+        let mut command = launch::server("application", folder, &log_file, lifetime)?;
+        command.arg("--data").arg(folder.path());
+        command
+    } else {
+        router_command(folder, cluster, address, lifetime)?
+    };
+    let mut child = command.spawn().context("the router cannot be started")?;
+    let started = tokio::select! {
+        started = wait_until_serving(address) => started,
+        ended = child.wait() => Err(ended.map_or_else(anyhow::Error::from, |how| anyhow!("it ended ({how})"))),
+    };
+    if started.is_err() {
+        // An error means that it has ended.
+        let _ = child.kill().await;
+    }
+    started.with_context(|| format!("its log is {}", log_file.display()))
+}
+
+fn router_command(
+    folder: &DataFolder,
+    cluster: &Cluster,
+    address: SocketAddr,
+    lifetime: Lifetime,
+) -> anyhow::Result<Command> {
+    let mut command = launch::server("router", folder, &folder.router_log(), lifetime)?;
     command
         .args(["--listen", &listen_address(cluster, address.port()).to_string()])
         .arg("--cluster-key")
@@ -104,16 +131,7 @@ pub(crate) async fn start(
         // For the origin check of the calls that it passes on itself.
         command.args(cluster.service.host_names.iter().map(|it| format!("--host-name={it}")));
     }
-    let mut child = command.spawn().context("the router cannot be started")?;
-    let started = tokio::select! {
-        started = wait_until_serving(address) => started,
-        ended = child.wait() => Err(ended.map_or_else(anyhow::Error::from, |how| anyhow!("it ended ({how})"))),
-    };
-    if started.is_err() {
-        // An error means that it has ended.
-        let _ = child.kill().await;
-    }
-    started.with_context(|| format!("its log is {}", log_file.display()))
+    Ok(command)
 }
 
 /// Starts the router of a running cluster again, if it has died or is stopping.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::net::SocketAddr;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -33,7 +33,7 @@ const STS: &str = "AWS_ENDPOINT_URL_STS";
 const KINESIS: &str = "AWS_ENDPOINT_URL_KINESIS";
 
 /// The variables that differ from those of this process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SdkEnvironment(BTreeMap<&'static str, OsString>);
 
 impl SdkEnvironment {
@@ -42,6 +42,9 @@ impl SdkEnvironment {
         let variables = variables.chain(without_proxy(|name| std::env::var(name).ok()));
         let mut environment = SdkEnvironment(variables.map(|(name, it)| (name, it.into())).collect());
         environment.set("ZONEMQ_DATA", folder.path());
+        let shared = folder.run_folder();
+        fs::create_dir_all(&shared).with_context(|| format!("{} cannot be created", shared.display()))?;
+        environment.set("ZONEMQ_RUN_DIR", shared);
         if has_other_sts(|name| std::env::var(name).ok()) {
             environment.leave(STS);
         }
@@ -64,7 +67,7 @@ impl SdkEnvironment {
                 }
             }
         }
-        let command_folder = folder.path().join("command");
+        let command_folder = folder.command_tools();
         let added = fs::create_dir_all(&command_folder)
             .and_then(|()| environment.keep_authorities(&command_folder))
             .and_then(|()| environment.wrap_aws_cli(&command_folder));
@@ -93,12 +96,25 @@ impl SdkEnvironment {
                 continue;
             };
             write_wrapper(&folder.join(name), &aws_wrapper(&program))?;
-            let mut path = OsString::from(folder);
-            path.push(":");
-            path.push(std::env::var_os("PATH").unwrap_or_default());
-            self.set("PATH", path);
+            self.prepend_to_path(folder);
         }
         Ok(())
+    }
+
+    /// Puts this program into `PATH` as `zonemq`, so that a test can call `zonemq wait` wherever the program is.
+    pub(crate) fn add_this_program(&mut self, folder: &DataFolder) -> anyhow::Result<()> {
+        let tools = folder.command_tools();
+        let linked = std::env::current_exe().and_then(|program| symlink(program, tools.join("zonemq")));
+        linked.with_context(|| format!("{} cannot be written", tools.display()))?;
+        self.prepend_to_path(&tools);
+        Ok(())
+    }
+
+    fn prepend_to_path(&mut self, folder: &Path) {
+        let mut path = OsString::from(folder);
+        path.push(":");
+        path.push(std::env::var_os("PATH").unwrap_or_default());
+        self.set("PATH", path);
     }
 
     pub(crate) fn set(&mut self, name: &'static str, value: impl Into<OsString>) {

@@ -1,4 +1,4 @@
-//! Records the faults that have killed or paused a node, because such a node cannot report them. `faults.json` in the
+//! Records the faults that have killed or paused a process, because such a process cannot report them. `faults.json` in the
 //! data folder says which processes were stopped on purpose, and until when. It also assigns the numbers of faults.
 
 use std::fs;
@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-pub(crate) use zonemq_admin::stopped_nodes::{Record, StopKind, Stopped};
+pub(crate) use zonemq_admin::stopped_nodes::{PlacedCopy, Record, StopKind, Stopped};
 use zonemq_console::StoppedNodes;
-use zonemq_world::{Clock, World, real::RealWorld};
 
 use crate::files::durable_file::ignore_missing;
 use crate::files::lock::{self, Held};
+use crate::http::now_millis;
 use crate::local::cluster::DataFolder;
 
 /// How long to wait for the lock of the file. A change holds it for milliseconds.
@@ -29,10 +29,6 @@ pub(crate) fn left(stopped: &Stopped) -> Option<Duration> {
 /// The end of a period that starts now.
 pub(crate) fn until(lasts: Duration) -> u64 {
     now_millis().saturating_add(u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX))
-}
-
-fn now_millis() -> u64 {
-    RealWorld::new().clock().now_millis()
 }
 
 /// Reads the file. A missing or damaged file counts as empty, because undoing faults must always work.
@@ -55,7 +51,7 @@ pub(crate) async fn change<T>(folder: &DataFolder, change: impl FnOnce(&mut Reco
     let _held = take_lock(&folder.faults_lock(), LOCK_TIMEOUT).await?;
     let mut record = read(folder);
     let done = change(&mut record);
-    record.stopped.retain(|stopped| !stopped.nodes.is_empty());
+    record.stopped.retain(|stopped| !(stopped.nodes.is_empty() && stopped.copies.is_empty()));
     let file = folder.faults_file();
     let new = file.with_extension("json.new");
     fs::write(&new, serde_json::to_string_pretty(&record)? + "\n")
@@ -95,6 +91,16 @@ pub(crate) async fn no_longer_stopped(folder: &DataFolder, nodes: &[u64]) -> any
     change(folder, |record| {
         for stopped in &mut record.stopped {
             stopped.nodes.retain(|id| !nodes.contains(id));
+        }
+    })
+    .await
+}
+
+/// Lets the supervisor start or resume these copies of the application.
+pub(crate) async fn release_copies(folder: &DataFolder, names: &[String]) -> anyhow::Result<()> {
+    change(folder, |record| {
+        for stopped in &mut record.stopped {
+            stopped.copies.retain(|name| !names.contains(name));
         }
     })
     .await

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 
 use crate::failure::Failure;
 use crate::local::cluster::DataFolder;
-use crate::local::{launch, ministack, router, stopped_nodes};
+use crate::local::{copies, launch, ministack, router, stopped_nodes};
 use crate::operate::trigger::detached;
 use crate::options::DataArgs;
 use crate::terminal::output::{print_error, print_line};
@@ -33,6 +33,8 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
             return Err(anyhow!("`zonemq up` (pid {up}) did not end").into());
         }
     }
+    // The copies stop first, so that they can finish their messages.
+    copies::stop(&folder).await?;
     detached::stop(&folder).await?;
     // MiniStack stops after the triggers, which call it, and before the nodes, which take its last events.
     ministack::stop(&folder).await?;

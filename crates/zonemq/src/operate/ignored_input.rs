@@ -13,7 +13,7 @@ use crate::terminal::output::print_error;
 
 const PREFIX: &str = "ZONEMQ_";
 /// Variables that belong to no option.
-const WITHOUT_OPTION: [&str; 3] = ["LOG", "BIN", "AWS_CLI"];
+const WITHOUT_OPTION: [&str; 4] = ["LOG", "BIN", "AWS_CLI", "RUN_DIR"];
 /// Names that users' scripts often have, and that are close to the names of options. They get no warning.
 const COMMON_IN_SCRIPTS: [&str; 4] = ["PID", "HOST", "QUEUE", "URL"];
 /// Settings of a node that a user might expect the router to read too.

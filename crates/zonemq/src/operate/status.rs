@@ -15,6 +15,7 @@ use crate::client::view::View;
 use crate::failure::Failure;
 use crate::http::Client;
 use crate::local::cluster::{Cluster, DataFolder};
+use crate::local::copies::{self, CopyStatus};
 use crate::local::{router, stopped_nodes};
 use crate::operate::backup::new_cluster::paused_webhooks;
 use crate::options::EndpointArgs;
@@ -41,6 +42,8 @@ struct StatusOutput<'s> {
     status: &'s ClusterStatus,
     #[serde(skip_serializing_if = "Option::is_none")]
     ministack: Option<&'static str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    copies: Vec<&'s CopyStatus>,
 }
 
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
@@ -60,16 +63,21 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     status.add_spread_names(&view).await;
     status.add_names_of_troubled_spread_queues(&view).await;
     let ministack = local.as_ref().and_then(is_ministack_running);
+    let copies = local.as_ref().map_or_default(|(folder, _)| copies::read(folder));
     if args.json {
         let output = StatusOutput {
             status: &status,
             ministack: ministack.map(|is_running| if is_running { "running" } else { "ended" }),
+            copies: copies.iter().map(|it| &it.status).collect(),
         };
         print_line!("{}", serde_json::to_string_pretty(&output)?);
     } else {
         styled_text(&format!("{}\n\n", table(&status)));
         if !status.queue_groups.is_empty() {
             print_line!("{}\n", table_of_groups(&status));
+        }
+        if let Some(table) = copies::table(&copies) {
+            print_line!("{table}\n");
         }
         print_line!("{}.", status.diagnosis.describe().summary);
         if !faults.is_empty() {

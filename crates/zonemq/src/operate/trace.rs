@@ -11,10 +11,13 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use zonemq_admin::messages::{CopyOutcome, EntryPosition, TimelineEvent};
 use zonemq_admin::story::{NodeEvents, Story};
+use zonemq_report::application::message_histories;
 
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
-use crate::http::Client;
+use crate::http::{Client, now_millis};
+use crate::local::cluster::DataFolder;
+use crate::local::journal;
 use crate::operate::correlation;
 use crate::options::ClusterArgs;
 use crate::terminal::output::{self, print_line};
@@ -104,7 +107,8 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
             .take(MAX_FOLLOWED)
             .map(async |event| Some((event.queue, traces(&view, &event.other_id?).await.ok()?)));
         let copies: Vec<_> = join_all(requests).await.into_iter().flatten().collect();
-        output::styled_text(&render(&nodes, &copies));
+        let receivers = DataFolder::named_by(&args.cluster.at).and_then(|(folder, _)| receivers(&folder, id));
+        output::styled_text(&render(&nodes, &copies, receivers));
     }
     if nodes.iter().all(|node| node.trace.is_none()) {
         return Err(Failure::Runtime(anyhow::anyhow!(
@@ -168,7 +172,7 @@ async fn ask(client: Client, url: String, node: ViewedNode) -> Result<NodeTrace,
 }
 
 /// The events of the message, those of its copies with the names of their queues, and its state on each node.
-fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
+fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)], receivers: Option<String>) -> String {
     let mut table = table::with_header(["node", "zone", "entry", "on disk", "committed", "applied", "now"]);
     for node in nodes {
         let mut row = vec![format!("n{}", node.id), node.zone.clone()];
@@ -189,8 +193,23 @@ fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
         events.retain(|event| !own.iter().any(|it| it.at_millis == event.at_millis && it.says == event.says));
         parts.extend(timeline(copy, &events, &format!("event of the copy in {queue}")));
     }
-    parts.extend([summary(nodes), table.to_string()]);
+    parts.extend(receivers.into_iter().chain([summary(nodes), table.to_string()]));
     parts.join("\n\n") + "\n"
+}
+
+/// A table of what the application's processes did with the message, if any has received it.
+fn receivers(folder: &DataFolder, id: &str) -> Option<String> {
+    let histories = message_histories(&journal::read(folder), 0);
+    let mut table = table::with_header(["seconds ago", "event of the application"]);
+    let ago = |at: u64| format!("{:.1}", Duration::from_millis(now_millis().saturating_sub(at)).as_secs_f64());
+    for history in histories.iter().filter(|it| it.id.eq_ignore_ascii_case(id)) {
+        for delivery in &history.deliveries {
+            let says =
+                format!("{} received it from {}, {}", delivery.copy, history.queue, delivery.fate(|_| String::new()));
+            table.add_row([ago(delivery.received_millis), says]);
+        }
+    }
+    (!table.is_empty()).then(|| table.to_string())
 }
 
 /// The history of the message, merged from the events of all nodes.
@@ -342,7 +361,7 @@ mod tests {
         if let Some(trace) = &mut first.trace {
             trace.events.life.push(event(500, "sent to work"));
         }
-        let text = render(&[first, trace(false, None), silent], &[]);
+        let text = render(&[first, trace(false, None), silent], &[], None);
         for part in [
             "in flight for 30 s in work, received 2 times",
             "in no queue",

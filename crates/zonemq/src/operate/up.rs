@@ -1,5 +1,6 @@
 //! `zonemq up`: starts the local cluster, waits until it is ready, and, without --detach, runs until Ctrl-C.
 
+mod application;
 mod functions;
 mod other_services;
 mod protections;
@@ -14,13 +15,14 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::{ArgMatches, Args};
 use tempfile::TempDir;
-use zonemq_faults::chaos::Behaviour;
+use zonemq_faults::chaos::{Behaviour, Rule};
 use zonemq_node::{ScriptState, Setup};
 
 use self::other_services::{OtherServices, until_emulator_responds};
 use self::protections::Protections;
 pub(crate) use self::restore::RestoreArgs;
 use self::supervision::{supervise, wait_until_ready};
+use crate::application::procfile::ProcfileArgs;
 use crate::client::operator::local_client;
 use crate::client::{chaos, status};
 use crate::failure::Failure;
@@ -29,10 +31,10 @@ use crate::local::children::Children;
 use crate::local::cluster::{Audience, Cluster, DataFolder, ShapeArgs};
 use crate::local::hints::HintPrinter;
 use crate::local::launch::{self, Lifetime};
-use crate::local::{ministack, parent_process, ports, router, stopped_nodes};
+use crate::local::{copies, ministack, parent_process, ports, router, stopped_nodes};
 use crate::operate::trigger::detached;
 use crate::operate::welcome::{print_json, print_next, print_welcome};
-use crate::operate::{ca, ignored_input};
+use crate::operate::{ca, ignored_input, logs};
 use crate::options::other_services::OtherServicesArgs;
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::options::{Auth, DataArgs, Switch, memory_size};
@@ -64,11 +66,13 @@ pub(crate) struct UpArgs {
     pub(crate) detach: bool,
     #[command(flatten)]
     pub(crate) setup: SetupArgs,
+    #[command(flatten)]
+    pub(crate) application: ProcfileArgs,
     /// Print the addresses of the cluster as one line of JSON in a stable format when it is ready
     #[arg(long)]
     pub(crate) json: bool,
     /// Use a new temporary folder, and end with the standard input: `run` and `with` start their clusters in this way
-    #[arg(long, hide = true, conflicts_with = "detach")]
+    #[arg(long, hide = true, conflicts_with_all = ["detach", "procfile"])]
     pub(crate) temporary: bool,
     /// The cluster runs a scenario
     #[arg(long, hide = true, requires = "temporary")]
@@ -167,6 +171,7 @@ async fn until_orphaned(args: &UpArgs) {
 pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
     let plan = read_input(&mut args)?;
+    let procfile = args.application.read()?;
     // The temporary folder is removed when this function returns.
     let temporary = args.temporary.then(temporary_folder).transpose()?;
     let path = temporary.as_ref().map_or(&*args.data.data, TempDir::path);
@@ -206,11 +211,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
             ca::save(&folder, &cluster).await?;
         }
         // Before the init scripts, whose functions call the regional address.
-        if let Some(address) = cluster.regional
-            && let Err(error) = router::start(&folder, &cluster, address, lifetime).await
-        {
-            print_error!("there is no regional address, so use those of the nodes: {error:#}");
-        }
+        application::start_router(procfile.as_ref(), &folder, &cluster, lifetime).await?;
         if is_restored {
             restore::until_all_vote(&folder, &cluster).await?;
         }
@@ -221,7 +222,10 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
             services.stop_triggers().await;
         }
         if let Some(behaviour) = args.chaos {
-            chaos::switch_on(&folder, &cluster, behaviour).await?;
+            chaos::switch_on(&folder, &cluster, Rule::everywhere(behaviour)).await?;
+        }
+        if procfile.is_some() {
+            application::start_copies(&folder).await?;
         }
         functions::start(&args, &plan.functions(), &folder, &cluster).await
     };
@@ -258,7 +262,10 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         failure = services.failed(&cluster) => result = Err(failure),
         () = stop.received() => announce("Stopping."),
         () = &mut orphaned => {}
+        never = logs::follow_copies(&folder), if !args.json => never,
     }
+    // The copies stop first, so that they can finish their messages.
+    let result = result.and(copies::stop(&folder).await.map_err(Failure::from));
     if let Some(triggers) = triggers {
         triggers.stop_soon().await;
     }
@@ -279,6 +286,7 @@ async fn print_ready(
         release_errors();
     } else {
         print_welcome(folder, cluster, &status, took)?;
+        application::print_copies(folder);
         for sentence in status.disk_advice() {
             print_line!("{sentence}");
         }

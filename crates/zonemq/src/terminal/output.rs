@@ -12,6 +12,7 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::Context;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, Mode, fchmod, fstat};
 use rustix::io::Errno;
 
@@ -65,6 +66,14 @@ pub(crate) fn text(words: &str) {
 /// Like [`text`], with colours if the output supports them.
 pub(crate) fn styled_text(words: &str) {
     check_written(write_output(styled(words).as_bytes()));
+}
+
+/// Whether the reader of the output is gone, as `head` is after its lines.
+pub(crate) fn is_closed() -> bool {
+    let stdout = io::stdout();
+    let mut watched = [PollFd::new(&stdout, PollFlags::empty())];
+    poll(&mut watched, Some(&Timespec::default())).is_ok()
+        && watched[0].revents().intersects(PollFlags::ERR | PollFlags::HUP)
 }
 
 /// Writes a question that is answered on the same line. Fails if the output is closed, because there would be no

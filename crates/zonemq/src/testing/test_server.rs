@@ -6,6 +6,7 @@ use clap::Args;
 use zonemq_faults::FaultError;
 use zonemq_faults::chaos::Behaviour;
 
+use crate::application::procfile::ProcfileArgs;
 use crate::client::chaos;
 use crate::failure::Failure;
 use crate::local::cluster::{Audience, ShapeArgs};
@@ -95,6 +96,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         restore: up::RestoreArgs::default(),
         detach: false,
         setup,
+        application: ProcfileArgs::default(),
         given: args.given,
         json: args.json,
         temporary: true,

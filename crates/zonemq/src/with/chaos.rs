@@ -4,184 +4,175 @@
 //! 1. Each run gets a temporary cluster, whose nodes alone have `--allow-chaos`. The behaviour is posted to them as a fault.
 //! 2. These nodes pass each command through `node/src/api/chaos.rs`, which changes it and its reply.
 //!    `node/src/fault_injection/chaos/` remembers in memory what it has done, and what the client did next.
-//! 3. After the run, this is read from `/admin/chaos`, and explained (`verdicts.rs`).
+//! 3. After the run, this is read from `/admin/chaos`, judged (`verdict`) and explained (`behaviours`).
+//!
+//! The behaviour `crash` is the supervisor's instead (`application/crash.rs`), and has a run for each place.
+
+mod behaviours;
+mod crashes;
+pub(super) mod selection;
+mod series;
+mod verdict;
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-use std::time::Duration;
+use std::io::Write;
+use std::path::Path;
 
 use anyhow::{Context, anyhow};
-use indicatif::{ProgressBar, ProgressStyle};
-use zonemq_faults::chaos::Behaviour;
+use zonemq_report::application::{ChaosFinding, ChaosReport};
 
-use super::runner::{Run, Runner, Unattended};
-use super::verdicts::{self, Evidence, Verdict};
+use self::selection::{Choice, Selection};
+use self::series::Series;
+use self::verdict::{Evidence, Judgement, Verdict};
+use super::command::Output;
+use super::runner::{Faults, Run, Runner};
 use crate::failure::Failure;
+use crate::files::report_file;
+use crate::files::text_file::quoted_lines;
 use crate::terminal::output::{print_error, print_line};
-use crate::terminal::paragraph::shell_word;
+use crate::terminal::paragraph::{shell_word, wrap};
+use crate::terminal::style::escaped;
 
-/// A behaviour is blamed after this many failures that alternate with passes of plain runs.
-const REQUIRED_FAILURES: usize = 3;
-/// A command that waits for a lost message never ends. It gets this many times the time of the plain run, and a minute.
-const TIME_FACTOR: u32 = 10;
+const WITHOUT_CHAOS: &str = "without chaos";
 
-/// The end of a failing output, where test runners list what has failed.
-const TAIL_LINES: usize = 30;
-const TAIL_BYTES: u64 = 16 << 10;
-
-/// Runs the command once, with its normal output. The verdict goes to standard error.
-pub(super) async fn run_one(
-    mut runner: Runner,
-    behaviour: Behaviour,
-    fails_untested: bool,
-) -> Result<ExitCode, Failure> {
-    let run = runner.run(Some(behaviour), None).await?;
-    let verdict = Verdict::of(behaviour, &run);
-    let mut text = vec![verdicts::line(behaviour, verdict, &run)];
-    text.extend(verdicts::explanations(behaviour, verdict, &run, Evidence::OneRun));
-    // There is no other way to report that the output is closed.
-    let _ = writeln!(std::io::stderr(), "\n{}", text.join("\n\n"));
-    let has_failed = verdict == Verdict::Mistake || (fails_untested && verdict == Verdict::Untested);
-    Ok(run.code.unwrap_or(1).max(has_failed.into()).into())
+/// Makes the selected runs, writes their page to `report`, and returns the exit code.
+pub(super) async fn run(runner: &mut Runner, selection: Selection, report: Option<&Path>) -> Result<u8, Failure> {
+    let words: Vec<String> = runner.settings.command.iter().map(|it| shell_word(&it.to_string_lossy())).collect();
+    let mut page = ChaosReport { command: words.join(" "), ..ChaosReport::default() };
+    let code = match &selection.single {
+        Some(faults) => {
+            let output = if report.is_some() { Output::Recorded } else { Output::Terminal };
+            run_once(runner, &selection, (faults, output), &mut page).await?
+        }
+        None => compare(runner, &selection, &mut page).await?,
+    };
+    if let Some(path) = report {
+        page.passed = code == 0;
+        report_file::write(path, &page.page())?;
+        print_error!("{} shows the result in a browser", path.display());
+    }
+    Ok(code)
 }
 
-/// Which behaviours are compared with runs without chaos.
-pub(super) struct Series {
-    pub(super) behaviours: Vec<Behaviour>,
-    /// Whether the user has named them.
-    pub(super) are_named: bool,
-    pub(super) fails_untested: bool,
+/// Runs the command once, with its normal output. The verdict goes to standard error.
+async fn run_once(
+    runner: &mut Runner,
+    selection: &Selection,
+    (faults, output): (&Faults<'_>, Output),
+    page: &mut ChaosReport,
+) -> Result<u8, Failure> {
+    let choice = *selection.choices.first().context("no behaviour is selected")?;
+    let run = runner.run(faults, output).await?;
+    let verdict = Verdict::of(faults, &run);
+    let Judgement { details, explanations, .. } = judge(faults, verdict, &run, Evidence::OneRun);
+    let mut text = vec![add_row(page, &choice.to_string(), verdict.word(), &details)];
+    text.extend(explanations.iter().map(|it| wrap(&format!("{choice}: {it}"))));
+    let command = run.command_run();
+    text.extend(Some(command.message_lines().join("\n")).filter(|it| !it.is_empty() && !run.has_passed()));
+    // There is no other way to report that the output is closed.
+    let _ = writeln!(std::io::stderr(), "\n{}", escaped(&text.join("\n\n")));
+    page.findings.push(ChaosFinding { title: choice.to_string(), explanations, repeat: None, run: Some(command) });
+    let has_failed = verdict == Verdict::Mistake || (selection.fails_untested && verdict == Verdict::Untested);
+    Ok(run.code.unwrap_or(1).max(has_failed.into()))
+}
+
+fn judge(faults: &Faults<'_>, verdict: Verdict, run: &Run, evidence: Evidence) -> Judgement {
+    match faults {
+        Faults::Crash(place) => crashes::judge(place, verdict, run, evidence),
+        Faults::Behaviour(rule) => behaviours::judge(rule.behaviour, verdict, run, evidence),
+        Faults::None | Faults::Scenario(_) => unreachable!("a selection has only behaviours and crashes"),
+    }
+}
+
+/// Adds a row to the page, and returns it as a line.
+fn add_row(page: &mut ChaosReport, name: &str, verdict: &str, details: &str) -> String {
+    page.rows.push([name, verdict, details].map(str::to_owned));
+    format!("{name:<18} {verdict:<9} {details}")
 }
 
 /// Runs the command without chaos, and then with each behaviour that the command's requests could trigger.
-pub(super) async fn run_all(mut runner: Runner, series: Series) -> Result<ExitCode, Failure> {
-    let ended = compare(&mut runner, series).await;
-    for warning in &runner.unprinted_warnings {
-        print_error!("{warning}");
-    }
-    ended
-}
-
-async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failure> {
+async fn compare(runner: &mut Runner, selection: &Selection, page: &mut ChaosReport) -> Result<u8, Failure> {
     let folder =
         tempfile::Builder::new().prefix("zonemq-chaos-").tempdir().context("cannot create a temporary folder")?;
-    let mut runs = Runs { runner, folder: folder.path(), count: 0, limit: Duration::MAX };
-    let (plain, output) = runs.next(None).await?;
-    print_line!("{}", verdicts::plain_line(&plain));
+    let has_procfile = runner.settings.procfile.is_some();
+    let mut series = Series::new(runner, folder.path());
+    let (plain, output) = series.first().await?;
+    let verdict = if plain.has_passed() { Verdict::Passed } else { Verdict::Failed };
+    let details = format!("in {:.0} s", plain.took.as_secs_f64().ceil());
+    print_line!("{}", add_row(page, WITHOUT_CHAOS, verdict.word(), &details));
     if !plain.has_passed() {
-        let mut output = File::open(output).context("the output of the command cannot be read")?;
-        // The exit code tells the result even if the output is closed.
-        let _ = std::io::copy(&mut output, &mut std::io::stdout());
-        return Ok(plain.code.unwrap_or(1).into());
+        // The exit code tells the result even if the output is closed, or the command never started.
+        let _ = File::open(output).and_then(|mut it| std::io::copy(&mut it, &mut std::io::stdout()));
+        let run = Some(plain.command_run());
+        page.findings.push(ChaosFinding { title: WITHOUT_CHAOS.to_owned(), run, ..ChaosFinding::default() });
+        return Ok(plain.code.unwrap_or(1));
     }
-    if plain.is_report_whole && plain.report.requests == 0 {
+    if plain.chaos.is_whole && plain.chaos.report.requests == 0 {
         return Err(anyhow!(
             "no request of the command reached the cluster, so chaos can test nothing. Its clients may be mocked, or \
              have an endpoint of their own: remove that, or serve it with --port"
         )
         .into());
     }
-    runs.limit = plain.took * TIME_FACTOR + Duration::from_mins(1);
-    let mut explanations = Vec::new();
     let mut has_failed = false;
-    let mut keeps_output = false;
-    for behaviour in series.behaviours {
-        if plain.is_report_whole && plain.report.counts(behaviour).chances == 0 {
-            print_line!("{}", verdicts::skipped_line(behaviour));
-            has_failed |= series.fails_untested && series.are_named;
-            continue;
-        }
-        let (run, output) = runs.next(Some(behaviour)).await?;
-        let verdict = match Verdict::of(behaviour, &run) {
-            Verdict::Failed if !runs.always_fails_with(behaviour).await? => Verdict::Unstable,
-            verdict => verdict,
+    for &choice in &selection.choices {
+        let runs = selection.runs(choice, &plain);
+        let mut outcome = series.try_each(choice, runs).await?;
+        let failing = outcome.worst.take_if(|it| choice != Choice::Crash || it.verdict > Verdict::Passed);
+        let Judgement { verdict, details, explanations } = match (&failing, choice) {
+            (Some(it), _) => judge(&it.faults, it.verdict, &it.run, it.evidence),
+            (None, Choice::Crash) => crashes::judge_passed(&outcome.crashes, &plain, has_procfile),
+            (None, Choice::Behaviour(behaviour)) => behaviours::skipped(behaviour, selection.fails_sends(&plain)),
         };
-        print_line!("{}", verdicts::line(behaviour, verdict, &run));
-        has_failed |= verdict != Verdict::Passed && (verdict != Verdict::Untested || series.fails_untested);
-        let mut behaviour_explanations =
-            verdicts::explanations(behaviour, verdict, &run, Evidence::Repeated(REQUIRED_FAILURES));
-        if let Some(last) = behaviour_explanations.last_mut().filter(|_| verdict != Verdict::Untested) {
-            *last = format!("{last}\n  Repeat: {}", repeating_command(behaviour));
-            if !run.has_passed() {
-                *last = format!("{last}\n  The end of its output:{}", tail(&output)?);
-            }
-            keeps_output = true;
+        print_line!("{}", add_row(page, &choice.to_string(), verdict.word(), &details));
+        has_failed |= match verdict {
+            Verdict::Skipped => selection.fails_untested && selection.are_named,
+            Verdict::Untested => selection.fails_untested,
+            other => other > Verdict::Passed,
+        };
+        if !explanations.is_empty() {
+            let shown = failing.filter(|_| verdict != Verdict::Untested);
+            let repeat = shown.as_ref().map(|it| repeating_command(choice, &it.faults));
+            let run = shown.map(|it| it.run.command_run());
+            page.findings.push(ChaosFinding { title: choice.to_string(), explanations, repeat, run });
         }
-        explanations.append(&mut behaviour_explanations);
     }
-    for explanation in &explanations {
-        print_line!("\n{explanation}");
+    for finding in &page.findings {
+        print_finding(finding);
     }
-    if keeps_output {
+    if page.findings.iter().any(|it| it.run.is_some()) {
         print_line!("\nThe output of each run is in {}.", folder.keep().display());
     }
-    Ok(u8::from(has_failed).into())
+    Ok(has_failed.into())
 }
 
-/// A series of runs, each with a file for its output.
-struct Runs<'f> {
-    runner: &'f mut Runner,
-    folder: &'f Path,
-    count: usize,
-    limit: Duration,
-}
-
-impl Runs<'_> {
-    async fn next(&mut self, behaviour: Option<Behaviour>) -> Result<(Run, PathBuf), Failure> {
-        self.count += 1;
-        let path = self.folder.join(format!("{:02}-{}.txt", self.count, behaviour.map_or("plain", Behaviour::name)));
-        let output = File::create(&path).with_context(|| format!("{} cannot be written", path.display()))?;
-        // The progress appears only in a terminal.
-        let style = ProgressStyle::with_template("run {msg}, for {elapsed}").context("the template of the progress")?;
-        let with = behaviour.map_or("without chaos".to_owned(), |it| format!("with {it}"));
-        let progress = ProgressBar::new_spinner().with_style(style).with_message(format!("{} {with}", self.count));
-        progress.enable_steady_tick(Duration::from_secs(1));
-        let run = self.runner.run(behaviour, Some(Unattended { output, limit: self.limit })).await;
-        progress.finish_and_clear();
-        Ok((run?, path))
+fn print_finding(ChaosFinding { title, explanations, repeat, run }: &ChaosFinding) {
+    for explanation in explanations {
+        print_line!("\n{}", wrap(&format!("{title}: {explanation}")));
     }
-
-    /// After a first failure: whether the command goes on passing without the behaviour, and failing with it.
-    async fn always_fails_with(&mut self, behaviour: Behaviour) -> Result<bool, Failure> {
-        print_error!(
-            "the command failed with {behaviour}: up to {} more runs rule out chance",
-            2 * REQUIRED_FAILURES - 1
-        );
-        for _ in 1..REQUIRED_FAILURES {
-            if !self.next(None).await?.0.has_passed() || self.next(Some(behaviour)).await?.0.has_passed() {
-                return Ok(false);
-            }
+    if let Some(line) = repeat {
+        print_line!("  Repeat: {line}");
+    }
+    if let Some(run) = run.as_ref().filter(|it| !it.passed) {
+        for line in run.message_lines() {
+            print_line!("  {line}");
         }
-        // One more run without chaos, because a suite that has broken for good during the last run would look the same.
-        Ok(self.next(None).await?.0.has_passed())
+        print_line!("  The end of its output:{}", quoted_lines(&run.last_output));
     }
 }
 
-/// The last lines of a file that are not empty, each after a line break.
-fn tail(path: &Path) -> anyhow::Result<String> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|mut file| {
-        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
-        file.take(TAIL_BYTES).read_to_end(&mut bytes)
-    });
-    read.context("the output of the command cannot be read")?;
-    let text = String::from_utf8_lossy(&bytes);
-    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    let last = &lines[lines.len().saturating_sub(TAIL_LINES)..];
-    Ok(last.iter().flat_map(|line| ["\n    | ", line]).collect())
-}
-
-/// This command line with one behaviour, for a shell.
-fn repeating_command(behaviour: Behaviour) -> String {
+/// This command line for one run with these faults, for a shell. It writes no report, which would replace that of the series.
+fn repeating_command(choice: Choice, faults: &Faults<'_>) -> String {
     let mut given = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut words = Vec::new();
     while let Some(word) = given.next() {
         match word.split('=').next() {
-            Some("--chaos") => words.push(format!("--chaos={behaviour}")),
-            Some("--except") if word == "--except" => drop(given.next()),
-            Some("--except") => {}
+            Some("--chaos") => {
+                words.push(format!("--chaos={choice}"));
+                words.extend(selection::at(faults).map(|place| format!("--at={place}")));
+            }
+            Some("--except" | "--report") if !word.contains('=') => drop(given.next()),
+            Some("--except" | "--report") => {}
             Some("--") => words.extend([word].into_iter().chain(&mut given)),
             _ => words.push(word),
         }

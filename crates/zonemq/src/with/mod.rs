@@ -1,24 +1,32 @@
 //! `zonemq with -- COMMAND`: runs a command, for example a test suite, with a temporary cluster.
+//!
+//! `runner` makes one run, with or without faults. `chaos` and `scenario` decide which runs are made, and report on them.
 
 mod chaos;
+mod chaos_counts;
+mod command;
 mod leftovers;
-pub(crate) mod runner;
-pub(crate) mod scenario;
+mod runner;
+mod scenario;
 mod summary;
 mod surroundings;
-mod verdicts;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Args;
+use anyhow::Context;
 use clap::builder::NonEmptyStringValueParser;
-use zonemq_faults::chaos::Behaviour;
+use clap::{ArgGroup, Args};
 
-use self::runner::{Entry, Runner};
-use crate::client::chaos::behaviours;
+use self::chaos::selection::ChaosArgs;
+use self::command::Output;
+use self::runner::{Entry, Faults, Runner, Settings};
+use self::scenario::{Experiment, Outputs};
+use crate::application::procfile::{Procfile, ProcfileArgs};
 use crate::failure::Failure;
+use crate::files::report_file;
+use crate::lab::run::{DEFAULT_SEED, check_writable};
 use crate::local::ministack;
 use crate::operate::ignored_input;
 use crate::options::other_services::OtherServicesArgs;
@@ -35,32 +43,34 @@ no request has reached the cluster. If the command succeeds under a scenario wit
 missed, and 2 if the command did not meet the faults.";
 
 #[derive(Args, Debug)]
-#[command(after_help = ABOUT_THE_COMMAND)]
+#[command(after_help = ABOUT_THE_COMMAND, group = ArgGroup::new("faults").args(["scenario", "chaos"]).multiple(true))]
 pub(crate) struct WithArgs {
     /// Availability zones, with one node in each. A single node is the fastest
     #[arg(long, value_delimiter = ',', value_parser = zone, default_value = "a")]
-    pub(crate) zones: Vec<String>,
+    zones: Vec<String>,
     /// Lead the command to a regional address, which outlasts the loss of any zone, and not to the first node
     #[arg(long)]
     regional: bool,
     /// Run the command at a regional address while the faults of this scenario happen, and report what its requests
     /// met: a bundled scenario such as `leader-kill`, or a file that ends in .toml
     #[arg(long, value_name = "FILE", conflicts_with_all = ["zones", "chaos"])]
-    pub(crate) scenario: Option<String>,
+    scenario: Option<String>,
     /// Seed of the scenario's random choices [default: 1]
     #[arg(long, requires = "scenario")]
-    pub(crate) seed: Option<u64>,
-    /// Write a report of the command's requests under the scenario, for the browser, to this file
-    #[arg(long, value_name = "FILE", requires = "scenario")]
-    pub(crate) report: Option<PathBuf>,
+    seed: Option<u64>,
+    /// Write a report of the command's requests under the scenario or chaos, for the browser, to this file
+    #[arg(long, value_name = "FILE", requires = "faults")]
+    report: Option<PathBuf>,
     /// Write their figures, and the results of the scenario's expectations, to this file as JSON
     #[arg(long, value_name = "FILE", requires = "scenario")]
-    pub(crate) json: Option<PathBuf>,
+    json: Option<PathBuf>,
     #[command(flatten)]
-    pub(crate) setup: SetupArgs,
+    setup: SetupArgs,
+    #[command(flatten)]
+    application: ProcfileArgs,
     /// Use TLS, with certificates that the cluster creates
     #[arg(long, value_name = "AUTO|OFF", env = "ZONEMQ_TLS")]
-    pub(crate) tls: Option<Tls>,
+    tls: Option<Tls>,
     /// Port of the address that the command gets, for an application with a fixed endpoint. Further nodes take the next ports [default: a free one]
     #[arg(long)]
     port: Option<u16>,
@@ -81,28 +91,16 @@ pub(crate) struct WithArgs {
     hints: Option<Switch>,
     #[command(flatten)]
     other_services: OtherServicesArgs,
-    /// Run the command once for each thing that AWS is allowed to do, and report which of them make it fail. With one
-    /// name, it runs once with its normal output. With several, separated by commas, only these are compared
-    #[arg(long, value_name = "NAME", require_equals = true, num_args = 0..=1, value_delimiter = ',', value_parser = behaviours())]
-    chaos: Option<Vec<Behaviour>>,
-    /// Leave these behaviours of chaos out
-    #[arg(long, value_name = "NAME", requires = "chaos", value_delimiter = ',', value_parser = behaviours())]
-    except: Vec<Behaviour>,
-    /// Let chaos fail if a behaviour stays untested, or if one that was named is skipped
-    #[arg(long, requires = "chaos")]
-    fail_untested: bool,
+    #[command(flatten)]
+    chaos: ChaosArgs,
     /// Command with its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
-    pub(crate) command: Vec<OsString>,
+    command: Vec<OsString>,
 }
 
 impl WithArgs {
     fn other_services(&self) -> OtherServicesArgs {
         self.other_services.clone().or_remembered(None)
-    }
-
-    pub(crate) fn has_other_services(&self) -> bool {
-        self.other_services().other_services.is_some()
     }
 
     /// The public URL of the cluster. `ZONEMQ_PUBLIC_URL` counts only with `--port`: it cannot name a random port, so
@@ -113,7 +111,7 @@ impl WithArgs {
     }
 
     /// The options of `up` apart from the size of the cluster, and the queue file, which must outlive the cluster.
-    pub(crate) fn options_of_up(&self) -> Result<(Vec<OsString>, Option<CheckedFile>), Failure> {
+    fn options_of_up(&self) -> Result<(Vec<OsString>, Option<CheckedFile>), Failure> {
         let hints = if self.hints == Some(Switch::Off) { "--hints=off" } else { "--hints=on" };
         let mut up: Vec<OsString> = vec![hints.into()];
         // Errors in the file should be reported here, not as a failed start of the cluster.
@@ -143,17 +141,8 @@ impl WithArgs {
         Ok((up, queues))
     }
 
-    /// The runner of the command. First warns about environment variables that are ignored or misleading.
-    pub(crate) fn runner(
-        &self,
-        up: Vec<OsString>,
-        queues: Option<&CheckedFile>,
-        entry: Entry,
-    ) -> Result<Runner, Failure> {
-        self.other_services.check(self.port)?;
-        if self.other_services.starts_ministack() {
-            ministack::python()?;
-        }
+    /// Warns about environment variables that are ignored or misleading.
+    fn warn(&self, procfile: Option<&Procfile>) {
         ignored_input::warn_for_local_cluster();
         if self.public_url().is_none() && surroundings::public_url().is_some() {
             print_error!(
@@ -163,40 +152,92 @@ impl WithArgs {
         if let Some(emulator) = &self.other_services().other_services {
             surroundings::warn_of_third_servers(emulator, self.port);
         }
-        surroundings::warn(self.port, self.region.is_some());
-        let functions = queues.map_or_default(|it| it.functions.clone());
-        Ok(Runner::new(up, self.command.clone(), functions, entry, self.port, self.hints != Some(Switch::Off))?)
+        surroundings::warn(self.port, self.region.is_some(), procfile.map_or(&[], |it| &it.variables));
+    }
+
+    /// Fails if a report would replace an input or another report, or cannot be written.
+    fn check_outputs(&self) -> Result<(), Failure> {
+        let outputs = self.report.iter().chain(&self.json);
+        let procfile = self.application.procfile.as_ref().and_then(|it| it.to_str());
+        for output in outputs.clone() {
+            report_file::check_output(output, self.scenario.as_deref().into_iter().chain(procfile))?;
+        }
+        if let (Some(report), Some(json)) = (&self.report, &self.json)
+            && report_file::will_be_same(report, json)
+        {
+            return Err(Failure::usage("--report and --json name the same file"));
+        }
+        check_writable(outputs)
+    }
+
+    fn entry(&self) -> Entry {
+        let is_observed = self.application.procfile.is_some() || self.scenario.is_some() || self.report.is_some();
+        // Chaos must see each request, and does not see those that can be repeated. A scenario tests the application's own
+        // retries, which it needs at AWS and behind other proxies.
+        let repeats = !self.chaos.is_on() && self.scenario.is_none();
+        if is_observed || self.regional { Entry::Regional { repeats, is_observed } } else { Entry::FirstNode }
     }
 }
 
-/// Runs the command without a scenario, and returns its exit code.
+/// Runs the command as often as the options ask, and returns the exit code.
 pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
+    let procfile = args.application.read()?;
+    let selection = args.chaos.selection(procfile.is_some())?;
+    let outputs = Outputs { report: args.report.clone(), json: args.json.clone() };
+    let has_other_services = args.other_services().other_services.is_some();
+    let seed = args.seed.unwrap_or(DEFAULT_SEED);
+    let read = |name: &str| Experiment::read(name, seed, outputs, procfile.as_ref(), has_other_services);
+    let experiment = args.scenario.as_deref().map(read).transpose()?;
+    args.check_outputs()?;
     let (mut up, queues) = args.options_of_up()?;
-    up.extend(["--zones".into(), args.zones.join(",").into()]);
-    let entry = if args.regional {
-        Entry::Regional {
-            // Chaos must see each request, and does not see those that can be repeated.
-            repeats: args.chaos.is_none(),
-            traffic: None,
-        }
-    } else {
-        Entry::FirstNode
-    };
+    match &experiment {
+        Some(experiment) => up.extend(experiment.options_of_up()),
+        None => up.extend(["--zones".into(), args.zones.join(",").into()]),
+    }
     if let Some(groups) = args.queue_groups {
         up.extend(["--queue-groups".into(), groups.to_string().into()]);
     }
-    let runner = args.runner(up, queues.as_ref(), entry)?;
-    let fails_untested = args.fail_untested;
-    let Some(named) = args.chaos else {
-        return runner.run_plainly().await;
-    };
-    // Most test suites poll once and expect a message, so `empty-poll` says little about their application.
-    let is_wanted = |it: &Behaviour| named.contains(it) || (named.is_empty() && *it != Behaviour::EmptyPoll);
-    let wanted = Behaviour::ALL.into_iter().filter(is_wanted);
-    let behaviours: Vec<Behaviour> = wanted.filter(|it| !args.except.contains(it)).collect();
-    match (named.as_slice(), behaviours.is_empty()) {
-        (_, true) => Err(Failure::usage("--except leaves no behaviour of chaos")),
-        ([one], _) => chaos::run_one(runner, *one, fails_untested).await,
-        _ => chaos::run_all(runner, chaos::Series { behaviours, are_named: !named.is_empty(), fails_untested }).await,
+    args.other_services.check(args.port)?;
+    if args.other_services.starts_ministack() {
+        ministack::python()?;
     }
+    args.warn(procfile.as_ref());
+    let mut runner = Runner::new(Settings {
+        up,
+        command: args.command.clone(),
+        functions: queues.as_ref().map_or_default(|it| it.functions.clone()),
+        procfile,
+        entry: args.entry(),
+        port: args.port.filter(|port| *port != 0),
+        gives_hints: args.hints != Some(Switch::Off),
+        is_chaos: selection.is_some(),
+    })?;
+    let code = match (experiment, selection) {
+        (Some(experiment), _) => under_scenario(&mut runner, &experiment).await,
+        (None, Some(selection)) => chaos::run(&mut runner, selection, args.report.as_deref()).await,
+        (None, None) => runner.run(&Faults::None, Output::Terminal).await.map(|run| run.code.unwrap_or(1)),
+    };
+    for warning in &runner.unprinted_warnings {
+        print_error!("{warning}");
+    }
+    code.map(ExitCode::from)
+}
+
+/// Runs the command under a scenario. If it fails, a run without faults shows whether they are the reason.
+async fn under_scenario(runner: &mut Runner, experiment: &Experiment) -> Result<u8, Failure> {
+    let run = runner.run(&Faults::Scenario(experiment), Output::Recorded).await?;
+    let mut command = run.command_run();
+    let limit = run.limit_of_next_runs();
+    let findings = run.findings.context("the run has no findings")?;
+    if !command.passed && !run.was_interrupted && experiment.has_faults() {
+        print_error!("the command has failed: a second run without faults rules out chance");
+        let file = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
+        match runner.run(&Faults::None, Output::File { path: file.path().to_owned(), limit }).await {
+            Ok(second) => command.passed_without_faults = Some(second.has_passed()),
+            // The first run is still worth its report.
+            Err(why) => print_error!("the second run has no result: {why}"),
+        }
+    }
+    let verdict_code = scenario::publish(experiment, findings, command)?;
+    Ok(run.code.map_or(1, |code| if code == 0 { verdict_code } else { code }))
 }

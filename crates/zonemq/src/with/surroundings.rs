@@ -5,15 +5,16 @@ use std::env;
 use crate::local::sdk_environment::is_url_of;
 use crate::terminal::output::print_error;
 
-/// Prints the warnings. `port` is the cluster's port, if it is fixed.
-pub(super) fn warn(port: Option<u16>, is_region_given: bool) {
+/// Prints the warnings. `port` is the cluster's port, if it is fixed, and `in_file` are the variables of `.env`.
+pub(super) fn warn(port: Option<u16>, is_region_given: bool, in_file: &[(String, String)]) {
     let is_other_region = |region: &String| !region.is_empty() && region != "us-east-1";
     let mut regions = ["AWS_REGION", "AWS_DEFAULT_REGION"].into_iter();
     let other = regions.find_map(|name| Some((name, env::var(name).ok().filter(is_other_region)?)));
     if let Some((name, region)) = other.filter(|_| !is_region_given && env::var_os("ZONEMQ_REGION").is_none()) {
         print_error!("{name} is replaced by the region of the cluster: add --region {region} to keep it");
     }
-    for (name, value) in env::vars_os() {
+    let in_file = in_file.iter().map(|(name, value)| (name.into(), value.into()));
+    for (name, value) in env::vars_os().chain(in_file) {
         if let Some(host) = value.to_str().and_then(|value| host_of_other_queue(value, port)) {
             print_error!(
                 "{} is the URL of a queue at {host}. Some SDKs send their requests to the host in such a URL, and not \

@@ -8,10 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use zonemq_faults::chaos::{Behaviour, Counts, Example, Finding, FindingKind, Report};
+use zonemq_faults::chaos::{Behaviour, Calls, Counts, Example, Finding, FindingKind, Report};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
 use zonemq_queue::message::ReceivedMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
+
+use super::overlap::Overlap;
 
 /// The maximum number of queues and topics in the ledger. Chaos fails no requests or entries of further queues and
 /// topics.
@@ -24,6 +26,9 @@ const SPARED_BATCHES: u8 = 5;
 /// Replaces [`SPARED_BATCHES`] if an earlier failed entry has not been repeated either: other senders may have used up the
 /// spared batches before the retry.
 const MORE_SPARED_BATCHES: u8 = 20;
+/// A call fails in at most this many attempts. That is more than any SDK makes by default, and lets a client that never
+/// gives up succeed in the end.
+const MAX_FAILED_ATTEMPTS: u8 = 10;
 /// The maximum number of deliveries that are remembered. The delete of a forgotten one takes effect normally.
 const MAX_DELIVERIES: usize = 100_000;
 /// The number of recent duplicates that are remembered, to be searched for in a rejected batch.
@@ -78,10 +83,27 @@ struct FailedRequest {
     is_repeated: bool,
 }
 
+/// A call whose attempts get server errors.
+#[derive(Debug)]
+struct FailedCall {
+    /// `None` if the client gives its calls no ids. Only one attempt fails then.
+    id: Option<u64>,
+    attempts: u8,
+}
+
+/// An attempt of a call that chaos fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    First,
+    Retry,
+}
+
 /// The failures that chaos has caused at one queue or topic.
 #[derive(Debug, Default)]
 struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
+    failed_calls: BTreeMap<(Behaviour, Calls), FailedCall>,
+    overlap: Overlap,
     /// The fingerprints of the failed entries that have not been sent again.
     failed_entries: BTreeSet<u64>,
     /// The fingerprints of failed entries that were sent again. While they are remembered (at most [`MAX_FAILED_ENTRIES`]),
@@ -195,6 +217,36 @@ impl Ledger {
         traffic.failed_requests.insert(request.command, failed);
         self.acted(Behaviour::ServerError, request.example(None));
         true
+    }
+
+    /// Says whether a request belongs to the first call of its kind on its queue or topic, and records nothing.
+    pub(crate) fn attempt(&mut self, request: &Request, kind: (Behaviour, Calls), id: Option<u64>) -> Option<Attempt> {
+        match self.traffic(&request.target)?.failed_calls.get(&kind) {
+            None => Some(Attempt::First),
+            Some(call) => {
+                (id.is_some() && call.id == id && call.attempts < MAX_FAILED_ATTEMPTS).then_some(Attempt::Retry)
+            }
+        }
+    }
+
+    /// Decides whether a request fails as an [`Self::attempt`] of the first call, and records that.
+    pub(crate) fn fail_call(
+        &mut self,
+        request: &Request,
+        kind: (Behaviour, Calls),
+        id: Option<u64>,
+    ) -> Option<Attempt> {
+        let attempt = self.attempt(request, kind, id)?;
+        let calls = &mut self.traffic(&request.target)?.failed_calls;
+        calls.entry(kind).or_insert(FailedCall { id, attempts: 0 }).attempts += 1;
+        if attempt == Attempt::First {
+            self.acted(kind.0, request.example(None));
+        }
+        Some(attempt)
+    }
+
+    pub(crate) fn overlap(&mut self, request: &Request) -> Option<&mut Overlap> {
+        Some(&mut self.traffic(&request.target)?.overlap)
     }
 
     /// Decides whether the last entry of a batch fails, and records that. It does unless the batch is spared (see

@@ -5,16 +5,20 @@
 //! only in the `ledger`, in this node's memory. So each node of a cluster may cause a one-time fault once, which AWS may do
 //! as well.
 
+pub(crate) mod client;
+pub(crate) mod holdings;
 pub(crate) mod ledger;
+pub(crate) mod overlap;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::Request;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
-use zonemq_faults::chaos::{Behaviour, Example, Report};
+use zonemq_faults::chaos::{Behaviour, Calls, Example, Report, Rule};
 use zonemq_queue::ids::MessageId;
 
+use self::holdings::Holdings;
 use self::ledger::Ledger;
 
 /// The active behaviours and the ledger of a node that allows chaos.
@@ -29,17 +33,24 @@ pub(crate) struct Chaos {
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
-    /// The active behaviours, each with the name of the queue or topic that it affects, or `None` for all.
-    active: Vec<(Behaviour, Option<String>)>,
+    active: Vec<Rule>,
     pub(crate) ledger: Ledger,
+    /// Recorded only while a behaviour fails calls.
+    pub(crate) holdings: Holdings,
 }
 
 impl State {
+    pub(crate) fn rule_of(&self, name: &str) -> Option<&Rule> {
+        self.active.iter().find(|rule| rule.queue.as_ref().is_none_or(|affected| affected == name))
+    }
+
     pub(crate) fn behaviour_of(&self, name: &str) -> Option<Behaviour> {
-        let mut active = self.active.iter();
-        active
-            .find(|(_, affected)| affected.as_ref().is_none_or(|affected| affected == name))
-            .map(|(behaviour, _)| *behaviour)
+        self.rule_of(name).map(|rule| rule.behaviour)
+    }
+
+    /// Whether a behaviour fails calls on any queue or topic.
+    pub(crate) fn fails_calls(&self) -> bool {
+        self.active.iter().any(|rule| rule.fails(Calls::Sends) || rule.fails(Calls::Deletes))
     }
 }
 
@@ -52,7 +63,7 @@ impl Chaos {
         self.state.lock()
     }
 
-    pub(super) fn set(&self, active: Vec<(Behaviour, Option<String>)>) {
+    pub(super) fn set(&self, active: Vec<Rule>) {
         let mut state = self.locked();
         let was_on = self.is_on.swap(!active.is_empty(), Ordering::Relaxed);
         if !(was_on || self.observes || active.is_empty()) {
@@ -61,6 +72,9 @@ impl Chaos {
             state.ledger = Ledger::default();
         }
         state.active = active;
+        if !state.fails_calls() {
+            state.holdings = Holdings::default();
+        }
     }
 
     pub(crate) fn is_on(&self) -> bool {

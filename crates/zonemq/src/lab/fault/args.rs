@@ -13,7 +13,8 @@ use crate::options::{ClusterArgs, DurationArg, queue_name};
 
 const TARGETS: &str = "\
 Targets are `n2`, `leader`, `follower`, `any`, `minority`, `leader-minority`, `majority`, `zone:a`, `leader-zone`, `all`,
-or a list of these. Links are `n1-n2`, 'n1->n3' for one direction, or targets, meaning their links to the rest.";
+or a list of these. Links are `n1-n2`, 'n1->n3' for one direction, or targets, meaning their links to the rest.
+A fault of a zone also hits the processes of --procfile there. `kill worker` and `pause worker.1` hit only these.";
 
 /// Arguments of `zonemq fault`.
 #[derive(Debug, Parser)]
@@ -123,13 +124,20 @@ pub(crate) enum Injection {
     },
     /// Pause the process with SIGSTOP; its connections stay open
     Pause {
-        /// Nodes, for example `n2`, `leader` or `zone:a`
+        /// Nodes or processes, for example `n2`, `leader`, `zone:a` or `worker.1`
+        #[arg(value_parser = Target::parse_with_processes)]
         target: Target,
     },
     /// Kill the process with SIGKILL
     #[command(aliases = Kind::Kill.aliases())]
     Kill {
-        /// Nodes, for example `n2`, `leader` or `zone:a`
+        /// Nodes or processes, for example `n2`, `leader`, `zone:a` or `worker.1`
+        #[arg(value_parser = Target::parse_with_processes)]
+        target: Target,
+    },
+    /// Kill the processes of --procfile in some zones, and leave the nodes running
+    StopWorkers {
+        /// `all`, or zones such as `zone:a`
         target: Target,
     },
 }
@@ -181,14 +189,16 @@ pub(crate) enum FaultCommand {
     Inject(InjectArgs),
     /// Resume a paused process with SIGCONT
     Resume {
-        /// Nodes, for example `n2`, `leader` or `zone:a`
+        /// Nodes or processes, for example `n2`, `leader`, `zone:a` or `worker.1`
+        #[arg(value_parser = Target::parse_with_processes)]
         target: Target,
         #[command(flatten)]
         flags: ChangeFlags,
     },
     /// Start a stopped node again, or restart a running one
     Restart {
-        /// Nodes, for example `n2`, `leader` or `zone:a`
+        /// Nodes or processes, for example `n2`, `leader`, `zone:a` or `worker.1`
+        #[arg(value_parser = Target::parse_with_processes)]
         target: Target,
         #[command(flatten)]
         group: GroupArgs,

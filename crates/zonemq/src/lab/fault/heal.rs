@@ -8,6 +8,7 @@ use serde::Serialize;
 use zonemq_admin::prediction::names;
 
 use super::args::ChangeFlags;
+use super::copies;
 use super::target_cluster::TargetCluster;
 use crate::client::status::ClusterStatus;
 use crate::failure::Failure;
@@ -41,6 +42,7 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
         if !flags.dry_run {
             let processes = target.processes()?;
             match stopped.how {
+                _ if stopped.nodes.is_empty() => {}
                 StopKind::Paused => {
                     processes.signal(&stopped.nodes, Signal::SIGCONT)?;
                     target.catch_up(&stopped.nodes).await?;
@@ -52,6 +54,7 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
                 }
             }
             stopped_nodes::no_longer_stopped(&processes.folder, &stopped.nodes).await?;
+            copies::release(&processes.folder, &stopped.copies).await?;
         }
         stopped.words
     } else {
@@ -144,7 +147,8 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
         for (_, pid) in folder.living(nodes)? {
             launch::signal(pid, Signal::SIGCONT)?;
         }
-        stopped_nodes::change(folder, |record| record.stopped.clear()).await?;
+        let stopped = stopped_nodes::change(folder, |record| std::mem::take(&mut record.stopped)).await?;
+        copies::release(folder, &Vec::from_iter(stopped.into_iter().flat_map(|it| it.copies))).await?;
         // In parallel: a node that is slow to start may need the running ones without their faults.
         let (restarted, undone) = tokio::join!(processes.start_dead(nodes, &[]), undo_all_faults(target));
         undone?;

@@ -6,6 +6,7 @@
 //!
 //! - A stopped node cannot remember anything, so the command records stopped processes in `faults.json`. A paused node gets
 //!   the current faults on `resume`, and a restarted node when it starts.
+//! - The same file tells the supervisor of the application which of its [`copies`] to kill or pause.
 //! - All other faults go to all nodes as data, with `POST /admin/faults`. `node/src/fault_injection/` stores them as rules,
 //!   and delays the requests of clients itself, because the paths that undo a fault are on the same port.
 //! - `world/src/faulty/` applies the rules to `fsync`, and to each connection on the side that opened it. Neither `raft` nor
@@ -13,6 +14,7 @@
 
 mod active;
 mod args;
+mod copies;
 mod heal;
 mod observe;
 mod plan;
@@ -33,14 +35,14 @@ use self::args::{ChangeFlags, InjectArgs};
 pub(crate) use self::args::{FaultArgs, FaultCommand, Injection, Slowdown};
 pub(crate) use self::heal::{heal_quietly, undo_quietly};
 use self::observe::{Observation, Watch};
-use self::plan::{Action, Plan, members, on_nodes, plan};
+use self::plan::{Action, Plan, members, on_processes, plan};
 use self::target_cluster::{ClusterState, TargetCluster};
 use crate::client::status::{faults, queue_groups};
 use crate::client::view::View;
 use crate::failure::Failure;
 use crate::local::cluster::DataFolder;
 use crate::local::router;
-use crate::local::stopped_nodes::{self, StopKind, Stopped};
+use crate::local::stopped_nodes::{self, PlacedCopy, StopKind, Stopped};
 use crate::options::{DataArgs, DurationArg};
 use crate::terminal::output::print_line;
 use crate::terminal::paragraph::labelled;
@@ -68,15 +70,19 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
             };
             // The cluster itself does not change then, so there is nothing to watch.
             options.flags.no_watch |= expected.is_some();
-            let plan = |members: &Members| plan(&fault, members);
+            let plan = |members: &Members, copies: &[PlacedCopy]| plan(&fault, members, copies);
             change(plan, options.group.queue, options.lasts, expected, &options.flags).await
         }
         FaultCommand::Restart { target, group, flags } => {
-            let plan = |members: &Members| on_nodes("restart", &target, members, Action::Restart);
+            let plan = |members: &Members, copies: &[PlacedCopy]| {
+                on_processes("restart", &target, members, copies, Action::Restart)
+            };
             change(plan, group.queue, None, None, &flags).await
         }
         FaultCommand::Resume { target, flags } => {
-            let plan = |members: &Members| on_nodes("resume", &target, members, Action::Resume);
+            let plan = |members: &Members, copies: &[PlacedCopy]| {
+                on_processes("resume", &target, members, copies, Action::Resume)
+            };
             change(plan, None, None, None, &flags).await
         }
     }
@@ -96,6 +102,12 @@ struct ChangeOutput<'t> {
     unreached: Vec<u64>,
     prediction: &'t Prediction,
     observation: Option<Observation>,
+    /// The copies of the application that the fault hits.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    copies: &'t [String],
+    /// A sentence about the messages of each copy that was killed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    messages_of_copies: Vec<String>,
 }
 
 /// The result of an injected or undone fault.
@@ -103,6 +115,7 @@ struct ChangeOutput<'t> {
 struct Outcome {
     number: Option<u64>,
     unreached: Vec<u64>,
+    messages_of_copies: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -134,12 +147,12 @@ pub(crate) async fn inject(
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
-    let (before, mut plan) = make_plan(&target, |members| plan(fault, members), None).await?;
+    let (before, mut plan) = make_plan(&target, |members, copies| plan(fault, members, copies), None).await?;
     if cut == Cut::Drop {
         plan.action.drop_held_packets();
     }
     let outcome = apply_plan(&target, &before, &plan, lasts, workarounds).await?;
-    Ok(InjectedFault { number: outcome.number, nodes: plan.action.nodes(), description: plan.description })
+    Ok(InjectedFault { number: outcome.number, nodes: plan.action.nodes(), description: plan.words() })
 }
 
 /// Descriptions of all active faults.
@@ -151,7 +164,7 @@ pub(crate) async fn active(data: &DataArgs) -> Result<Vec<String>, Failure> {
 /// Reads the state of the cluster, and makes the plan for it. Roles are those in the Raft group of `queue`.
 async fn make_plan(
     target: &TargetCluster,
-    plan: impl FnOnce(&Members) -> Result<Plan, Failure>,
+    plan: impl FnOnce(&Members, &[PlacedCopy]) -> Result<Plan, Failure>,
     queue: Option<String>,
 ) -> Result<(ClusterState, Plan), Failure> {
     let group = match queue {
@@ -159,7 +172,8 @@ async fn make_plan(
         None => 0,
     };
     let before = target.state().await?.of_group(group);
-    let plan = plan(&members(&before.topology))?;
+    let copies = target.processes().map_or_default(|it| stopped_nodes::read(&it.folder).copies);
+    let plan = plan(&members(&before.topology), &copies)?;
     if !matches!(plan.action, Action::Resume(_) | Action::Restart(_)) {
         before.allows_faults()?;
     }
@@ -168,7 +182,7 @@ async fn make_plan(
 
 /// Predicts the effect, injects the fault, and watches what happens. `expected` replaces the prediction.
 async fn change(
-    plan: impl FnOnce(&Members) -> Result<Plan, Failure>,
+    plan: impl FnOnce(&Members, &[PlacedCopy]) -> Result<Plan, Failure>,
     queue: Option<String>,
     lasts: Option<DurationArg>,
     expected: Option<&str>,
@@ -192,12 +206,18 @@ async fn change(
     if let Some(sentence) = expected {
         prediction.says = vec![format!("{sentence}.")];
     }
+    let hits_only_copies = plan.action.nodes().is_empty() && !plan.copies.is_empty();
+    if hits_only_copies {
+        prediction.says.clear();
+    }
+    prediction.says.extend(plan.expected_of_copies());
+    let words = plan.words();
     if !flags.json {
-        print_expected(&plan.description, &prediction);
+        print_expected(&words, &prediction);
     }
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)
-    } else if flags.no_watch {
+    } else if flags.no_watch || hits_only_copies {
         (apply_plan(&target, &before, &plan, lasts, Workarounds::ALL).await?, None)
     } else {
         let watch = Watch::begin(&target, before.group)?;
@@ -207,13 +227,15 @@ async fn change(
         (done, Some(observation))
     };
     let output = ChangeOutput {
-        fault: &plan.description,
+        fault: &words,
         number: done.number,
         for_millis: lasts.map(plan::millis),
         lasts,
         unreached: done.unreached,
         prediction: &prediction,
         observation,
+        copies: &plan.copies,
+        messages_of_copies: done.messages_of_copies,
     };
     if flags.json {
         print_line!("{}", serde_json::to_string_pretty(&output)?);
@@ -253,6 +275,9 @@ fn print_done(output: &ChangeOutput<'_>, flags: &ChangeFlags) {
         );
         print_line!("{}", labelled("", &unreached));
     }
+    for (number, sentence) in output.messages_of_copies.iter().enumerate() {
+        print_line!("{}", labelled(if number == 0 { "Messages:" } else { "" }, sentence));
+    }
     if let Some(observation) = &output.observation {
         print_line!("{}", labelled("Seen:", &observation.description()));
     }
@@ -272,7 +297,7 @@ async fn apply_plan(
             let number = target.next_number(before).await?;
             let fault = Fault {
                 number,
-                words: plan.description.clone(),
+                words: plan.words(),
                 effects: effects.clone(),
                 left_millis: lasts.map(plan::millis),
                 keeps_leaders: !workarounds.leave_slow_zones && before.leaves_slow_zones,
@@ -281,23 +306,31 @@ async fn apply_plan(
             let mut unreached = target.inject(&fault, &running).await?;
             unreached.extend(before.topology.ids().filter(|id| !running.contains(id)));
             unreached.sort_unstable();
-            Ok(Outcome { number: Some(number), unreached })
+            Ok(Outcome { number: Some(number), unreached, ..Outcome::default() })
         }
         Action::Pause(ids) => stop(target, before, plan, lasts, StopKind::Paused, ids).await,
         Action::Kill(ids) => stop(target, before, plan, lasts, StopKind::Killed, ids).await,
         Action::Resume(ids) => {
             let processes = target.processes()?;
-            processes.signal(ids, Signal::SIGCONT)?;
-            stopped_nodes::no_longer_stopped(&processes.folder, ids).await?;
-            target.catch_up(ids).await?;
+            copies::release(&processes.folder, &plan.copies).await?;
+            if !ids.is_empty() {
+                processes.signal(ids, Signal::SIGCONT)?;
+                stopped_nodes::no_longer_stopped(&processes.folder, ids).await?;
+                target.catch_up(ids).await?;
+            }
             Ok(Outcome::default())
         }
         Action::Restart(ids) => {
             let processes = target.processes()?;
+            let mut stopped = Outcome::default();
+            if !plan.copies.is_empty() {
+                stopped = stop(target, before, plan, None, StopKind::Killed, &[]).await?;
+            }
             let now = target.state().await?;
             processes.restart(ids, &now.faults()).await?;
             stopped_nodes::no_longer_stopped(&processes.folder, ids).await?;
-            Ok(Outcome::default())
+            copies::release(&processes.folder, &plan.copies).await?;
+            Ok(Outcome { number: None, ..stopped })
         }
     }
 }
@@ -311,30 +344,38 @@ async fn stop(
     ids: &[u64],
 ) -> Result<Outcome, Failure> {
     let processes = target.processes()?;
+    // The copies of a zone can be stopped after its nodes.
+    let has_nodes = plan.copies.is_empty() || !processes.folder.living(&processes.nodes(ids))?.is_empty();
+    let ids = if has_nodes { ids } else { &[] };
     match how {
+        _ if !has_nodes => {}
         StopKind::Paused => processes.signal(ids, Signal::SIGSTOP)?,
         StopKind::Killed => processes.kill(ids).await?,
     }
+    let running = crate::local::copies::read(&processes.folder);
     let last_number = before.last_number();
     let until = lasts.map(|lasts| stopped_nodes::until(lasts.0));
     let number = stopped_nodes::change(&processes.folder, |record| {
         let number = record.next_number(last_number);
-        // An earlier fault that stopped the same nodes has nothing left to undo.
+        // An earlier fault that stopped the same processes has nothing left to undo.
         for stopped in &mut record.stopped {
             stopped.nodes.retain(|id| !ids.contains(id));
+            stopped.copies.retain(|name| !plan.copies.contains(name));
         }
         record.stopped.push(Stopped {
             number,
-            words: plan.description.clone(),
+            words: plan.words(),
             how,
             nodes: ids.to_vec(),
+            copies: plan.copies.clone(),
             until_unix_millis: until,
         });
         number
     })
     .await?;
+    let messages_of_copies = copies::until_stopped(&processes.folder, &plan.copies, how, &running).await?;
     if until.is_some() {
         processes.undo_when_expired(number)?;
     }
-    Ok(Outcome { number: Some(number), unreached: Vec::new() })
+    Ok(Outcome { number: Some(number), unreached: Vec::new(), messages_of_copies })
 }

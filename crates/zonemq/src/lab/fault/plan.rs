@@ -1,23 +1,82 @@
-//! Plans a fault: which nodes a command means, and what happens to them.
+//! Plans a fault: which nodes and copies of the application a command means, and what happens to them.
+
+use std::collections::BTreeSet;
 
 use zonemq_admin::prediction::{ClusterView, ProcessState, names};
+use zonemq_faults::chaos::Rule;
 use zonemq_faults::{ClientRule, DiskRule, Effect, LinkRule, Passage};
 use zonemq_scenario::{Links, Member, Members, Target};
 
 use super::args::{Injection, Slowdown};
+use super::copies;
 use super::sides::Sides;
 use crate::client::chaos;
 use crate::failure::Failure;
+use crate::local::stopped_nodes::PlacedCopy;
 use crate::options::DurationArg;
+
+/// The description of a fault has a limited length.
+const MAX_NAMED_COPIES: usize = 8;
 
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     /// Description, with the affected nodes.
     pub(super) description: String,
     pub(super) action: Action,
+    /// The copies of the application that the action hits too.
+    pub(super) copies: Vec<String>,
 }
 
 impl Plan {
+    fn new(description: String, action: Action) -> Plan {
+        Plan { description, action, copies: Vec::new() }
+    }
+
+    /// Applies a rule of links to the copies in these zones too.
+    fn with_copies_in(mut self, zones: &BTreeSet<String>, rule: LinkRule, all: &[PlacedCopy]) -> Plan {
+        if let Action::Inject(effects) = &mut self.action {
+            let (more, names) = copies::on_their_way(zones, rule, all);
+            effects.extend(more);
+            self.copies = names;
+        }
+        self
+    }
+
+    /// The description, with the copies.
+    pub(super) fn words(&self) -> String {
+        let copies = match self.copies.len() {
+            0 => return self.description.clone(),
+            1..=MAX_NAMED_COPIES => self.copies.join(", "),
+            count => format!("{count} processes"),
+        };
+        match self.action.nodes()[..] {
+            [] if self.description.ends_with(&format!(" {copies}")) => self.description.clone(),
+            [] => format!("{} ({copies})", self.description),
+            _ => format!("{} with {copies}", self.description),
+        }
+    }
+
+    /// What the copies are expected to meet, if the action hits any.
+    pub(super) fn expected_of_copies(&self) -> Option<String> {
+        let copies = self.copies.join(", ");
+        let sentence = match &self.action {
+            Action::Kill(_) => format!(
+                "Killed until the fault ends: {copies}. Messages that were received and not deleted return after their \
+                 visibility timeout."
+            ),
+            Action::Pause(_) => format!(
+                "Paused until the fault ends: {copies}. After the visibility timeout, other receivers get their messages too."
+            ),
+            Action::Resume(_) => format!("Resumed: {copies}."),
+            Action::Restart(_) => format!("Restarted: {copies}."),
+            Action::Inject(_) => format!(
+                "The requests of {copies} meet the fault on their way to the queues. Their other connections, such as to \
+                 their database, do not."
+            ),
+        };
+        (!self.copies.is_empty()).then_some(sentence)
+    }
+
     fn with_detail(mut self, detail: &str) -> Plan {
         self.description += detail;
         self
@@ -68,7 +127,7 @@ impl Action {
         let passages = effects.iter_mut().flat_map(|effect| match effect {
             Effect::Link { rule, .. } => vec![&mut rule.passage],
             Effect::Clients { rule, .. } => vec![&mut rule.requests, &mut rule.answers],
-            Effect::Disk { .. } | Effect::Chaos { .. } | Effect::Service { .. } => Vec::new(),
+            Effect::Disk { .. } | Effect::Chaos(_) | Effect::Service { .. } | Effect::Copies { .. } => Vec::new(),
         });
         for passage in passages {
             *passage = match *passage {
@@ -92,16 +151,23 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
     match *effect {
         Effect::Link { from, to, .. } => vec![from, to],
         Effect::Disk { node, .. } | Effect::Clients { node, .. } => vec![node],
-        Effect::Chaos { .. } | Effect::Service { .. } => Vec::new(),
+        Effect::Chaos(_) | Effect::Service { .. } | Effect::Copies { .. } => Vec::new(),
     }
 }
 
 /// Plans a fault for the current state of the cluster. Descriptions are part of the JSON output, so they begin with
 /// the same word whichever name of the fault was used.
-pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure> {
+pub(super) fn plan(fault: &Injection, members: &Members, copies: &[PlacedCopy]) -> Result<Plan, Failure> {
     let on_links = |verb: &str, links: &Links, rule: LinkRule| -> Result<Plan, Failure> {
-        Ok(Plan { description: format!("{verb} {links}"), action: link_action(&links.resolve(members)?, rule) })
+        let plan = Plan::new(format!("{verb} {links}"), link_action(&links.resolve(members)?, rule));
+        let zones = match links {
+            Links::Of(target) if !rule.passage.is_open() => cut_off_zones(target, members)?,
+            Links::Of(target) if rule.latency_millis + rule.jitter_millis > 0 => copies::zones(target, members)?,
+            _ => BTreeSet::new(),
+        };
+        Ok(plan.with_copies_in(&zones, rule, copies))
     };
+    let cut = LinkRule::passing(Passage::Held);
     let on_each = |verb: &str, target: &Target, effect: &dyn Fn(u64) -> Effect| {
         let inject = |nodes: Vec<u64>| Action::Inject(nodes.into_iter().map(effect).collect());
         on_nodes(verb, target, members, inject)
@@ -113,17 +179,21 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
     };
     let mut disk = DiskRule::default();
     match fault {
-        Injection::Pause { target } => on_nodes("pause", target, members, Action::Pause),
-        Injection::Kill { target } => on_nodes("kill", target, members, Action::Kill),
+        Injection::Pause { target } => on_processes("pause", target, members, copies, Action::Pause),
+        Injection::Kill { target } => on_processes("kill", target, members, copies, Action::Kill),
+        Injection::StopWorkers { target } => stop_workers(target, members, copies),
         Injection::Partition { sides } => {
             let text = sides.join("|");
             let sides: Sides = text.parse().map_err(Failure::Usage)?;
-            Ok(Plan { description: format!("partition {text}"), action: between_sides(&sides.resolve(members)?) })
+            let nodes = sides.resolve(members)?;
+            let zones =
+                if sides.are_zones() { copies::zones_without_majority(&nodes, members) } else { BTreeSet::new() };
+            Ok(Plan::new(format!("partition {text}"), between_sides(&nodes)).with_copies_in(&zones, cut, copies))
         }
-        Injection::Isolate { target: Links::Of(target) } => isolate(target, members),
-        Injection::Isolate { target: links } | Injection::Cut { links } => {
-            on_links("cut", links, LinkRule::passing(Passage::Held))
+        Injection::Isolate { target: Links::Of(target) } => {
+            Ok(isolate(target, members)?.with_copies_in(&cut_off_zones(target, members)?, cut, copies))
         }
+        Injection::Isolate { target: links } | Injection::Cut { links } => on_links("cut", links, cut),
         Injection::HalfOpen { links } => on_links("half-open", links, LinkRule::passing(Passage::Swallowed)),
         Injection::Refuse { links } => on_links("refuse", links, LinkRule::passing(Passage::Refused)),
         Injection::Slow { links, slowdown } => {
@@ -144,20 +214,65 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
         }
         Injection::CutClients { target } => on_clients("clients-only", target, Passage::Held, Passage::Held),
         Injection::LoseResponses { target } => on_clients("lose-responses", target, Passage::Open, Passage::Swallowed),
-        Injection::FailService { service, share } => Ok(Plan {
-            description: format!("fail-service {service}, {}% of the calls", (share * 1e4).round() / 100.0),
-            action: Action::Inject(vec![Effect::Service { service: service.clone(), share: *share }]),
-        }),
+        Injection::FailService { service, share } => Ok(Plan::new(
+            format!("fail-service {service}, {}% of the calls", (share * 1e4).round() / 100.0),
+            Action::Inject(vec![Effect::Service { service: service.clone(), share: *share }]),
+        )),
         Injection::Chaos { behaviour, name } => {
-            let (description, effects) = chaos::fault(*behaviour, name.as_deref());
-            Ok(Plan { description, action: Action::Inject(effects) })
+            let (description, effects) = chaos::fault(Rule { queue: name.clone(), ..Rule::everywhere(*behaviour) });
+            Ok(Plan::new(description, Action::Inject(effects)))
         }
     }
 }
 
+/// Plans an action on the processes of a target: its nodes, the copies that it names, and those in its zones.
+pub(super) fn on_processes(
+    verb: &str,
+    target: &Target,
+    members: &Members,
+    all: &[PlacedCopy],
+    action: impl FnOnce(Vec<u64>) -> Action,
+) -> Result<Plan, Failure> {
+    let copies = copies::of_target(target, members, all)?;
+    let nodes: Vec<Target> =
+        target.parts().into_iter().filter(|it| !matches!(it, Target::Process(_))).cloned().collect();
+    let plan = if nodes.is_empty() {
+        Plan::new(format!("{verb} {target}"), action(Vec::new()))
+    } else {
+        on_nodes(verb, &Target::List(nodes), members, action)?
+    };
+    Ok(Plan { copies, ..plan })
+}
+
+fn stop_workers(target: &Target, members: &Members, all: &[PlacedCopy]) -> Result<Plan, Failure> {
+    let copies = match target {
+        Target::All => all.iter().map(|it| it.name.clone()).collect(),
+        zones if zones.parts().into_iter().all(Target::is_zone) => copies::of_target(zones, members, all)?,
+        _ => {
+            return Err(Failure::Usage(format!(
+                "stop-workers cannot happen to {target}: use all, or zones such as zone:a"
+            )));
+        }
+    };
+    if copies.is_empty() {
+        return Err(Failure::Usage(format!("no process of --procfile runs in {target}")));
+    }
+    Ok(Plan { copies, ..Plan::new(format!("stop-workers {target}"), Action::Kill(Vec::new())) })
+}
+
+/// The zones whose copies lose the queues if a target of zones is disconnected from the rest.
+fn cut_off_zones(target: &Target, members: &Members) -> Result<BTreeSet<String>, Failure> {
+    if !target.parts().into_iter().all(Target::is_zone) {
+        return Ok(BTreeSet::new());
+    }
+    let inside = target.resolve(members)?;
+    let outside = members.ids().filter(|id| !inside.contains(id)).collect();
+    Ok(copies::zones_without_majority(&[inside, outside], members))
+}
+
 /// Plans an action on the nodes of a target. The description names them, as in `kill leader (n2)`, unless the target
 /// consists of their names.
-pub(super) fn on_nodes(
+fn on_nodes(
     verb: &str,
     target: &Target,
     members: &Members,
@@ -169,7 +284,7 @@ pub(super) fn on_nodes(
     } else {
         format!("{verb} {target} ({})", names(&nodes))
     };
-    Ok(Plan { description, action: action(nodes) })
+    Ok(Plan::new(description, action(nodes)))
 }
 
 fn isolate(target: &Target, members: &Members) -> Result<Plan, Failure> {
@@ -237,14 +352,39 @@ fn describe_slowdown(slowdown: Slowdown) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::args::{FaultArgs, FaultCommand};
     use super::*;
 
     #[test]
     fn isolating_a_link_cuts_only_that_link() {
         let three = members(&ClusterView::of_zones(["a", "b", "c"], Some(1)));
         let target = "n1->n3".parse().expect("a link");
-        let plan = plan(&Injection::Isolate { target }, &three).expect("a plan");
+        let plan = plan(&Injection::Isolate { target }, &three, &[]).expect("a plan");
         assert_eq!(plan.description, "cut n1->n3");
         assert_eq!(plan.action.nodes(), [1, 3]);
+    }
+
+    #[test]
+    fn copies_share_the_faults_of_their_zone_and_not_those_of_a_node() {
+        let three = members(&ClusterView::of_zones(["a", "b", "c"], Some(2)));
+        let copies = [("web.1", "a"), ("worker.1", "a"), ("worker.2", "b"), ("worker.3", "c")];
+        let copies = copies.map(|(name, zone)| PlacedCopy { name: name.to_owned(), zone: zone.to_owned() });
+        for (words, description) in [
+            ("kill zone:a", "kill zone:a (n1) with web.1, worker.1"),
+            ("pause leader-zone", "pause leader-zone (n2) with worker.2"),
+            ("kill leader", "kill leader (n2)"),
+            ("isolate n1", "isolate n1"),
+            ("kill worker.1", "kill worker.1"),
+            ("pause worker", "pause worker (worker.1, worker.2, worker.3)"),
+            ("kill n3,web", "kill n3 with web.1"),
+            ("stop-workers zone:b", "stop-workers zone:b (worker.2)"),
+            ("partition a,b c", "partition a,b|c with worker.3"),
+            ("partition a b", "partition a|b"),
+            ("isolate zone:a,zone:b", "isolate zone:a,zone:b (n1, n2) with worker.3"),
+            ("slow zone:c --latency 5ms", "slow zone:c by 5ms with worker.3"),
+        ] {
+            let Ok(FaultCommand::Inject(args)) = FaultArgs::parse_words(words) else { panic!("{words}") };
+            assert_eq!(plan(&args.fault, &three, &copies).unwrap().words(), description);
+        }
     }
 }

@@ -20,6 +20,14 @@ enum Side {
 }
 
 impl Sides {
+    /// Whether all groups are named by their zones.
+    pub(super) fn are_zones(&self) -> bool {
+        self.0.iter().all(|side| match side {
+            Side::Of(target) => target.parts().into_iter().all(Target::is_zone),
+            Side::Rest => true,
+        })
+    }
+
     /// The nodes of each group.
     pub(super) fn resolve(&self, members: &Members) -> Result<Vec<Vec<u64>>, Failure> {
         let mut taken = BTreeSet::new();

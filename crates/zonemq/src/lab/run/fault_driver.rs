@@ -85,7 +85,11 @@ impl<'d> FaultDriver<'d> {
             let kind = planned.fault.kind;
             let steps = steps::steps(&planned, &members, &mut rng).into_iter();
             let worker_step = kind.hits_workers().then(|| {
-                let action = Action::Announce(planned.describe_for_workers());
+                let action = match scenario.workload.jobs {
+                    Some(_) => Action::Announce(planned.describe_for_workers()),
+                    // The workers are the processes of a Procfile then.
+                    None => Action::Inject(Injection::StopWorkers { target: planned.fault.target.nodes() }),
+                };
                 (planned.at, planned.lasts, action)
             });
             let steps = steps.map(|it| (it.at, it.lasts, Action::Inject(it.command)));

@@ -108,8 +108,13 @@ fn interrupted() -> Failure {
 
 /// Reads a scenario by its name or from a file, and returns it with its text.
 pub(crate) fn load(name: &str) -> Result<(String, Scenario), Failure> {
+    load_with_processes(name, &[])
+}
+
+/// Like [`load`], for a scenario whose faults may also hit the processes and copies with these names.
+pub(crate) fn load_with_processes(name: &str, processes: &[&str]) -> Result<(String, Scenario), Failure> {
     let text = zonemq_scenario::source(name, |file| text_file::read(Path::new(file))).map_err(Failure::usage)?;
-    let scenario = zonemq_scenario::parse(name, &text).map_err(Failure::usage)?;
+    let scenario = zonemq_scenario::parse_with_processes(name, &text, processes).map_err(Failure::usage)?;
     if text.parse::<toml::Table>().is_ok_and(|it| it.is_empty()) {
         print_error!(
             "warning: {name} is empty, so it has no faults: `zonemq run leader-kill --print` shows a scenario"
@@ -172,7 +177,8 @@ async fn on_processes(args: &RunArgs, stop: &mut StopSignal) -> Result<(Timeline
         test_cluster
     } else {
         supported::check_targets(&scenario, &scenario.cluster.places())?;
-        TestCluster::build(scenario.cluster, args.queue_groups.or(scenario.cluster.queue_groups), &[], stop).await?
+        let options = TestCluster::options(scenario.cluster, args.queue_groups.or(scenario.cluster.queue_groups));
+        TestCluster::start(options, stop).await?
     };
     let seed = args.seed();
     let names = names(&test_cluster);

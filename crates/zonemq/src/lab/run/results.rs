@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use serde::Serialize;
+use zonemq_report::application::CommandRun;
 use zonemq_report::{Expectation, Timeline, Verdict, Violation};
 
 use super::args::RunArgs;
@@ -14,6 +15,9 @@ use crate::terminal::output::print_line;
 /// The output of `--json`, which is a stable format.
 #[derive(Debug, Serialize)]
 struct RunOutput<'t> {
+    /// The outcome of the user's command, under `zonemq with`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<&'t CommandRun>,
     scenario: &'t str,
     engine: &'static str,
     seed: u64,
@@ -104,6 +108,7 @@ pub(crate) fn json(
         problem: step.done.as_ref().err().map(String::as_str),
     });
     let output = RunOutput {
+        command: timeline.command.as_ref(),
         scenario,
         engine: "real",
         seed,

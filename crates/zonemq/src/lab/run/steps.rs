@@ -157,6 +157,7 @@ fn resolve_random(target: &Target, members: &[Member], rng: &mut impl RandomSour
         | Target::All
         | Target::Zone(_)
         | Target::Service(_)
+        | Target::Process(_)
         | Target::LeaderZone => target.clone(),
     }
 }

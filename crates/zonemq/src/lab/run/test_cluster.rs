@@ -23,18 +23,19 @@ pub(crate) struct TestCluster {
 }
 
 impl TestCluster {
-    /// Starts a temporary cluster on free ports. `extra_options` are options of `zonemq up`. If this fails or is
-    /// interrupted, the cluster is removed.
-    pub(crate) async fn build(
-        size: Size,
-        queue_groups: Option<u32>,
-        extra_options: &[OsString],
-        stop: &mut StopSignal,
-    ) -> Result<TestCluster, Failure> {
+    /// The options of `zonemq up` for the cluster of a scenario.
+    pub(crate) fn options(size: Size, queue_groups: Option<u32>) -> impl Iterator<Item = OsString> {
         let groups = queue_groups.map(|count| format!("--queue-groups={count}"));
         let spreading = (groups.is_some() && size.spreads_busy_queues).then(|| "--spread-queues=busy".to_owned());
-        let arguments = arguments(size).into_iter().chain(groups).chain(spreading);
-        let arguments = arguments.map(OsString::from).chain(extra_options.iter().cloned());
+        arguments(size).into_iter().chain(groups).chain(spreading).map(OsString::from)
+    }
+
+    /// Starts a temporary cluster on free ports, with these options of `zonemq up`. If this fails or is interrupted, the
+    /// cluster is removed.
+    pub(crate) async fn start(
+        arguments: impl IntoIterator<Item = OsString>,
+        stop: &mut StopSignal,
+    ) -> Result<TestCluster, Failure> {
         let (temporary, cluster) = TemporaryCluster::start(arguments, stop).await?;
         let data = temporary.data().to_owned();
         Ok(TestCluster { folder: DataFolder::at(&data)?, data: DataArgs { data }, cluster, temporary: Some(temporary) })
@@ -93,7 +94,6 @@ impl TestCluster {
     }
 }
 
-/// The options of `zonemq up` for the cluster of a scenario.
 fn arguments(size: Size) -> [String; 9] {
     let zones: Vec<String> =
         (b'a'..=b'z').take(size.zones.into()).map(|letter| char::from(letter).to_string()).collect();

@@ -82,7 +82,8 @@ impl DataFolder {
         };
         // Deletes only files that zonemq created.
         let node_folders = cluster.nodes.iter().map(|node| self.node_folder(node));
-        for folder in node_folders.chain([self.script_tools(), self.ministack().home().to_owned()]) {
+        let of_users = [self.script_tools(), self.command_tools(), self.application(), self.run_folder()];
+        for folder in node_folders.chain(of_users).chain([self.ministack().home().to_owned()]) {
             if folder.exists() {
                 fs::remove_dir_all(&folder).with_context(|| format!("{} cannot be removed", folder.display()))?;
             }
@@ -246,6 +247,26 @@ impl DataFolder {
     /// The folder with the commands and settings that init scripts get.
     pub(crate) fn script_tools(&self) -> PathBuf {
         self.path.join("script-tools")
+    }
+
+    /// The folder with the commands and certificates that the user's programs get.
+    pub(crate) fn command_tools(&self) -> PathBuf {
+        self.path.join("command")
+    }
+
+    /// The folder with the state and the logs of the application's copies. It exists only with a Procfile, or an observer.
+    pub(crate) fn application(&self) -> PathBuf {
+        self.path.join("application")
+    }
+
+    /// The processes that the cluster's router supervises.
+    pub(crate) fn application_plan(&self) -> PathBuf {
+        self.application().join("plan.json")
+    }
+
+    /// `ZONEMQ_RUN_DIR`: a folder for the user's programs, which lasts as long as the queues do.
+    pub(crate) fn run_folder(&self) -> PathBuf {
+        self.path.join("run")
     }
 
     /// Processes that were stopped by faults.

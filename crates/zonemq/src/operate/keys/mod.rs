@@ -5,11 +5,10 @@ use clap::{Args, Subcommand};
 use zonemq_admin::requests::KeyChange;
 use zonemq_admin::responses::KeyInfo;
 use zonemq_admin::responses::Status;
-use zonemq_keys::{AccessKey, Passes, Sealer, Secret, TokenPurpose};
+use zonemq_keys::{AccessKey, Passes, TokenPurpose};
 use zonemq_operator::AdminRequest;
-use zonemq_world::real::RealWorld;
-use zonemq_world::{Random, World};
 
+use crate::client::access_keys;
 use crate::client::operator_request::{ask, parsed};
 use crate::failure::Failure;
 use crate::http::{now, url};
@@ -24,8 +23,6 @@ use self::grants::{GrantArgs, summary};
 mod credentials;
 mod grants;
 
-/// Length of a secret, which is the same as for AWS.
-const SECRET_DIGITS: usize = 40;
 const LINK_SECONDS: u64 = 60;
 
 /// Subcommands of `zonemq keys`.
@@ -100,7 +97,7 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
         }
         KeysCommand::Create(args) => {
             make_private()?;
-            let key = new_key();
+            let key = access_keys::new_key();
             add(&args, &key).await?;
             print(&key.id, key.secret.expose());
             warn_if_keys_are_unused(&args.operator).await;
@@ -123,14 +120,6 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
     }
 }
 
-fn new_key() -> AccessKey {
-    let world = RealWorld::new();
-    let random = || world.random().next_u128();
-    let mut secret = format!("{:032x}{:032x}", random(), random());
-    secret.truncate(SECRET_DIGITS);
-    AccessKey { id: format!("ZMQ{:017X}", random() >> 60), secret: Secret::new(secret) }
-}
-
 /// Warns if the cluster requires no signatures, because access keys and their permissions have no effect there.
 /// Errors are ignored, because the key has already been created.
 async fn warn_if_keys_are_unused(operator: &ClusterArgs) {
@@ -146,19 +135,7 @@ async fn warn_if_keys_are_unused(operator: &ClusterArgs) {
 
 async fn add(args: &CreateArgs, key: &AccessKey) -> Result<(), Failure> {
     let policy = args.grants.policy(&args.account)?;
-    let mut nonce = [0; 12];
-    nonce.copy_from_slice(&RealWorld::new().random().next_u128().to_le_bytes()[..12]);
-    // Only the nodes can decrypt it.
-    let secret = key.secret.expose().as_bytes();
-    let sealed = Sealer::of_cluster(&args.operator.key()?).seal(&key.id, secret, nonce);
-    let create = KeyChange::Create {
-        id: key.id.clone(),
-        user: args.user.clone(),
-        account: args.account.clone(),
-        sealed_secret: sealed,
-        policy,
-    };
-    change(&args.operator, &create).await
+    access_keys::add(&args.operator, key, (&args.user, &args.account), policy).await
 }
 
 async fn list(operator: &ClusterArgs, json: bool) -> Result<(), Failure> {

@@ -14,6 +14,8 @@ use tokio::time::sleep;
 
 use crate::client::view::View;
 use crate::failure::Failure;
+use crate::local::cluster::DataFolder;
+use crate::local::copies;
 use crate::options::ClusterArgs;
 use crate::terminal::output;
 use crate::terminal::stop_signal::StopSignal;
@@ -38,10 +40,20 @@ const QUEUES_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(args: TopArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
-    if std::io::stdout().is_terminal() && !args.once { watch(&view).await } else { print_once(&view).await }
+    let folder = DataFolder::named_by(&args.cluster.at).map(|(folder, _)| folder);
+    if std::io::stdout().is_terminal() && !args.once {
+        watch(&view, folder.as_ref()).await
+    } else {
+        print_once(&view, folder.as_ref()).await
+    }
 }
 
-async fn print_once(view: &View) -> Result<(), Failure> {
+/// The table of the application's copies after an empty line, if the cluster is a local one with a Procfile.
+fn copies_table(folder: Option<&DataFolder>) -> String {
+    copies::table(&folder.map_or_default(copies::read)).map_or_default(|table| format!("\n{table}\n"))
+}
+
+async fn print_once(view: &View, folder: Option<&DataFolder>) -> Result<(), Failure> {
     let no_response = || {
         anyhow::anyhow!(
             "no node of the cluster responds: `zonemq status` shows which nodes are \
@@ -51,12 +63,12 @@ async fn print_once(view: &View) -> Result<(), Failure> {
     let mut events = Events::of_any(view).await?.ok_or_else(no_response)?;
     let cluster = events.next().await.ok_or_else(no_response)?;
     let queues = queues_at(view, &events.node).await?;
-    let drawn = drawing::drawn(&cluster, &queues);
+    let drawn = drawing::drawn(&cluster, &queues) + &copies_table(folder);
     output::styled_text(&drawn);
     Ok(())
 }
 
-async fn watch(view: &View) -> Result<(), Failure> {
+async fn watch(view: &View, folder: Option<&DataFolder>) -> Result<(), Failure> {
     let mut stop = StopSignal::catch().map_err(anyhow::Error::from)?;
     let screen = Screen::take()?;
     let watching = async {
@@ -71,7 +83,7 @@ async fn watch(view: &View) -> Result<(), Failure> {
                         // While no node leads, the last list stays.
                         queues = queues_at(view, &events.node).await.unwrap_or(queues);
                     }
-                    let text = styled(&drawing::drawn(&cluster, &queues));
+                    let text = styled(&(drawing::drawn(&cluster, &queues) + &copies_table(folder)));
                     screen.draw(&format!("{text}q quits\n"))?;
                 }
             }

@@ -2,21 +2,18 @@
 //! its messages are derived. This module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use ::http::Request;
 use bytes::Bytes;
 use zonemq_regional::Exchange;
+use zonemq_sqs::shared::INVOCATION_ID;
 
-use crate::application::fields;
+use crate::application::fields::{self, RECEIVE, hash, is_send};
 
 /// The maximum number of requests that are recorded; later ones are only counted. A record takes about 100 bytes, and
 /// as much again for each message.
 pub(super) const MAX_REQUESTS: usize = 2_000_000;
-/// The header in which AWS SDKs send the same value with each attempt of a call.
-pub(super) const INVOCATION: &str = "amz-sdk-invocation-id";
-const RECEIVE: &str = "ReceiveMessage";
 
 /// The requests of one operation that got a server error, or for which the client did not wait.
 #[derive(Debug, Default)]
@@ -28,6 +25,14 @@ pub(super) struct Failures {
     subjects: BTreeSet<u64>,
 }
 
+/// An attempt of a call.
+#[derive(Clone, Copy, Debug)]
+struct Attempt {
+    began: Duration,
+    invocation: Option<u64>,
+    is_done: bool,
+}
+
 /// The calls about one subject: a message body, or a whole request (see [`subjects`]).
 #[derive(Debug, Default)]
 struct Calls {
@@ -36,6 +41,25 @@ struct Calls {
     open: BTreeMap<Option<u64>, usize>,
     /// The failed calls that an SDK has repeated with success.
     repeated: usize,
+}
+
+impl Calls {
+    /// Attempts count in the order of their start, and not of their end: the router can learn that a client has hung up long
+    /// after its retry has succeeded.
+    fn of(attempts: &[Attempt]) -> Calls {
+        let mut attempts = attempts.to_vec();
+        attempts.sort_by_key(|it| it.began);
+        let mut calls = Calls::default();
+        for Attempt { invocation, is_done, .. } in attempts {
+            if is_done {
+                calls.successes += 1;
+                calls.repeated += usize::from(invocation.is_some() && calls.open.remove(&invocation).is_some());
+            } else {
+                calls.open.insert(invocation, calls.successes);
+            }
+        }
+        calls
+    }
 }
 
 /// The counts of failed calls, or of their messages, that were not clearly repeated with success.
@@ -61,20 +85,10 @@ pub(super) struct Ledger {
     pub(super) service_calls: BTreeMap<String, (usize, usize)>,
     /// When faults have failed such calls.
     pub(super) hit_at: Vec<Duration>,
-    calls: BTreeMap<u64, Calls>,
+    /// By subject.
+    attempts: BTreeMap<u64, Vec<Attempt>>,
     /// By queue, body and message id: the number of deliveries.
     deliveries: BTreeMap<(u64, u64), BTreeMap<u64, u32>>,
-}
-
-pub(super) fn hash(value: impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
-}
-
-/// Whether an operation adds messages.
-pub(super) fn is_send(operation: &str) -> bool {
-    operation.starts_with("SendMessage") || operation.starts_with("Publish")
 }
 
 /// The subjects of a request, by which a retry is recognized. They are hashes of each body of a send, or else the whole
@@ -88,17 +102,23 @@ fn subjects(operation: &str, request: &Request<Bytes>) -> Vec<u64> {
 }
 
 impl Ledger {
+    /// Notes only that a request was open, from this time of the scenario on. Returns `false` if the ledger is full.
+    pub(super) fn note_span(&mut self, exchange: &Exchange, began: Duration) -> bool {
+        let has_room = self.spans.len() < MAX_REQUESTS;
+        self.spans.extend(has_room.then_some((began, began + exchange.took)));
+        self.left_out += usize::from(!has_room);
+        has_room
+    }
+
     /// Notes a request that began at this time of the scenario.
     pub(super) fn note(&mut self, exchange: &Exchange, began: Duration) {
-        if self.spans.len() == MAX_REQUESTS {
-            self.left_out += 1;
+        if !self.note_span(exchange, began) {
             return;
         }
         let request = &exchange.request;
         let ended = began + exchange.took;
-        self.spans.push((began, ended));
         let operation = fields::operation(request);
-        let invocation = request.headers().get(INVOCATION).map(hash);
+        let invocation = request.headers().get(INVOCATION_ID).map(hash);
         let subjects = subjects(&operation, request);
         match &exchange.response {
             Some((status, body)) if !status.is_server_error() => {
@@ -109,10 +129,7 @@ impl Ledger {
                 // A refusal is an answer too, but not one that stores a message.
                 let is_done = status.is_success() || !is_send(&operation);
                 for subject in subjects.into_iter().filter(|_| is_done) {
-                    let calls = self.calls.entry(subject).or_default();
-                    calls.successes += 1;
-                    let is_retry = invocation.is_some() && calls.open.remove(&invocation).is_some();
-                    calls.repeated += usize::from(is_retry);
+                    self.attempts.entry(subject).or_default().push(Attempt { began, invocation, is_done });
                 }
             }
             None if operation == RECEIVE => self.abandoned_receives += 1,
@@ -122,8 +139,7 @@ impl Ledger {
                 failures.requests += 1;
                 for subject in subjects {
                     failures.subjects.insert(subject);
-                    let calls = self.calls.entry(subject).or_default();
-                    calls.open.insert(invocation, calls.successes);
+                    self.attempts.entry(subject).or_default().push(Attempt { began, invocation, is_done: false });
                 }
             }
         }
@@ -159,7 +175,7 @@ impl Ledger {
     pub(super) fn fates(&self, operation: &str) -> Fates {
         let subjects = self.failures.get(operation).map(|it| &it.subjects);
         let mut fates = Fates::default();
-        for calls in subjects.into_iter().flatten().filter_map(|it| self.calls.get(it)) {
+        for calls in subjects.into_iter().flatten().filter_map(|it| Some(Calls::of(self.attempts.get(it)?))) {
             let last = calls.open.values().max();
             fates.given_up += usize::from(last == Some(&calls.successes));
             let is_common = is_send(operation) && calls.successes > 1;
@@ -176,7 +192,7 @@ impl Ledger {
     /// The number of messages that a queue has beyond those that were acknowledged, after their send was repeated.
     pub(super) fn stored_twice(&self) -> usize {
         let surplus = self.deliveries.iter().filter_map(|((_, body), copies)| {
-            let calls = self.calls.get(body)?;
+            let calls = Calls::of(self.attempts.get(body)?);
             let is_repeated = calls.repeated > 0 || (calls.successes == 1 && !calls.open.is_empty());
             copies.len().checked_sub(calls.successes).filter(|_| is_repeated)
         });
@@ -194,8 +210,9 @@ mod tests {
     /// A ledger of requests in the Query protocol, each with its invocation id, its status or 0, and its response.
     fn ledger(requests: &[(&str, u8, u16, &str)]) -> Ledger {
         let mut ledger = Ledger::default();
-        for (form, invocation, status, response) in requests {
-            let request = Request::post("/").header(INVOCATION, invocation.to_string());
+        // The last request is noted first, as if the clients of the earlier ones had hung up late.
+        for (start, (form, invocation, status, response)) in requests.iter().enumerate().rev() {
+            let request = Request::post("/").header(INVOCATION_ID, invocation.to_string());
             let status = StatusCode::from_u16(*status).ok();
             let exchange = Exchange {
                 request: request.body((*form).to_owned().into()).unwrap(),
@@ -203,7 +220,7 @@ mod tests {
                 took: Duration::ZERO,
                 response: status.map(|it| (it, (*response).to_owned().into())),
             };
-            ledger.note(&exchange, Duration::ZERO);
+            ledger.note(&exchange, Duration::from_secs(start as u64));
         }
         ledger
     }

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use anyhow::Context;
 use zonemq_recording::micros;
+use zonemq_report::application::CommandRun;
 use zonemq_report::{Expectation, Part, Rpc, Timeline, Verdict};
 use zonemq_workload::expectations;
 
+use super::experiment::{Experiment, Outputs};
 use super::summary::Summary;
 use super::traffic::{MAX_MEASURED, Requests};
 use crate::failure::Failure;
@@ -15,14 +17,22 @@ use crate::files::report_file;
 use crate::lab::run::fault_driver::ExecutedStep;
 use crate::lab::run::observer::Observations;
 use crate::lab::run::report::{self, FinishedRun};
+use crate::lab::run::results;
 use crate::lab::run::test_cluster::TestCluster;
-use crate::lab::run::{DEFAULT_SEED, results};
 use crate::terminal::output::print_line;
-use crate::with::WithArgs;
+
+/// What a run under a scenario has shown.
+pub(in crate::with) struct Findings {
+    /// The summary of its faults and requests.
+    pub(super) lines: Vec<String>,
+    /// `None` unless the run was measured.
+    pub(super) timeline: Option<Timeline>,
+    pub(super) faults: Vec<ExecutedStep>,
+}
 
 /// Measures all requests of a command that took this long.
 pub(super) fn timeline(
-    args: &WithArgs,
+    experiment: &Experiment,
     test_cluster: &TestCluster,
     summary: &Summary<'_>,
     mut requests: Requests,
@@ -43,7 +53,7 @@ pub(super) fn timeline(
         rpcs,
         took,
     };
-    let title = format!("Your command under {}", args.scenario.as_deref().unwrap_or_default());
+    let title = format!("Your command under {}", experiment.name);
     let mut timeline = report::timeline(title, scenario, test_cluster, ended, &faults.executed);
     let times = [1_000 * scenario.workload.deadline_millis, micros(took)];
     let figures = &mut timeline.measurements;
@@ -73,19 +83,28 @@ pub(super) fn timeline(
 }
 
 /// Prints the results, and writes their files. Returns the exit code for a command that has succeeded.
-pub(super) fn publish(args: &WithArgs, timeline: &Timeline, faults: &[ExecutedStep]) -> Result<u8, Failure> {
+pub(in crate::with) fn publish(
+    experiment: &Experiment,
+    findings: Findings,
+    command: CommandRun,
+) -> Result<u8, Failure> {
+    print_line!("\n{}\n\n{}", command.lines().join("\n"), findings.lines.join("\n"));
+    let Some(timeline) = findings.timeline else {
+        return Ok(0);
+    };
+    let timeline = &Timeline { command: Some(command), ..timeline };
+    let Outputs { report, json } = &experiment.outputs;
     print_line!("\n{}", timeline.lines().join("\n"));
     for expectation in &timeline.expectations {
         print_line!("{}", expectation.line());
     }
-    if let Some(path) = &args.report {
+    if let Some(path) = report {
         report_file::write(path, &zonemq_report::render(timeline))?;
         print_line!("{} shows it in a browser.", path.display());
     }
-    if let Some(path) = &args.json {
-        let name = args.scenario.as_deref().unwrap_or_default();
-        let run = (name, args.seed.unwrap_or(DEFAULT_SEED), args.report.as_deref());
-        let json = results::json(run, timeline, faults).context("the results cannot be written as JSON")?;
+    if let Some(path) = json {
+        let run = (&*experiment.name, experiment.seed, report.as_deref());
+        let json = results::json(run, timeline, &findings.faults).context("the results cannot be written as JSON")?;
         report_file::write(path, &(json + "\n"))?;
     }
     if timeline.expectations.is_empty() {

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use zonemq_scenario::Kind;
 
-use super::ledger::{Failures, Fates, Ledger, MAX_REQUESTS, is_send};
+use super::ledger::{Failures, Fates, Ledger, MAX_REQUESTS};
 use super::leftovers::QueueCount;
+use crate::application::fields::is_send;
 use crate::lab::run::fault_driver::{ExecutedStep, FaultDriver};
 
 /// The shortest time for which a fault counts as active. A kill that ends at once still has its effect for about this

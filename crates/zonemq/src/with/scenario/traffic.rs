@@ -8,17 +8,17 @@ use bytes::Bytes;
 use zonemq_recording::micros;
 use zonemq_regional::Exchange;
 use zonemq_report::{Call, CallEnd, Deletion, DueSends, Measurements, MessageLog};
+use zonemq_sqs::shared::INVOCATION_ID;
 
-use super::ledger::{INVOCATION, hash, is_send};
 use super::leftovers::QueueCount;
-use crate::application::fields;
+use crate::application::fields::{self, hash, is_send};
 
 /// The maximum number of requests that are measured. Each takes about a kilobyte.
 pub(super) const MAX_MEASURED: usize = 500_000;
 /// The shortest assumed time between two sends, in microseconds. It limits how many sends a command is taken to have
 /// missed while it waited for a late one.
 const MIN_PACE: u64 = 1_000;
-/// The name that stands for the command's zone, since the command runs outside of all zones.
+/// The name that stands for the zone of the command and the application, whose sends are measured together.
 const ZONE: &str = "app";
 /// The default visibility timeout of SQS, in microseconds.
 const DEFAULT_VISIBILITY_TIMEOUT: u64 = 30_000_000;
@@ -80,8 +80,8 @@ enum Step {
 }
 
 impl Requests {
-    /// Notes a request that began at this time of the scenario.
-    pub(super) fn note(&mut self, exchange: &Exchange, began: Duration) {
+    /// Notes a request of a client that began at this time of the scenario.
+    pub(super) fn note(&mut self, exchange: &Exchange, client: &str, began: Duration) {
         if self.calls.len() == MAX_MEASURED {
             self.is_incomplete = true;
             return;
@@ -93,7 +93,7 @@ impl Requests {
             Some((status, body)) if status.is_success() => (CallEnd::Ok, status.to_string(), &body[..]),
             Some((status, _)) if status.is_client_error() => (CallEnd::Failed, status.to_string(), &[][..]),
             Some((status, _)) => (CallEnd::Unknown, status.to_string(), &[][..]),
-            None => (CallEnd::Unknown, "the command hung up".to_owned(), &[][..]),
+            None => (CallEnd::Unknown, "the client hung up".to_owned(), &[][..]),
         };
         let operation = fields::operation(request);
         let name = fields::queue(request);
@@ -102,14 +102,14 @@ impl Requests {
         let number = self.calls.len() as u64 + 1;
         let mut steps = Vec::new();
         if is_send(&operation) {
-            let call = request.headers().get(INVOCATION).map_or(number, hash);
+            let call = request.headers().get(INVOCATION_ID).map_or(number, hash);
             let mut send_call = SendCall {
                 began: self.sends.get(&call).map_or(from, |it| it.began),
                 ended: to,
                 is_acknowledged: end == CallEnd::Ok,
             };
             // A batch has status 200 even if it rejects its entries.
-            send_call.is_acknowledged &= fields::of_entries(response, "Failed", "Code").is_empty();
+            send_call.is_acknowledged &= !fields::has_failed_entries(response);
             let sent = send_call.began;
             self.sends.insert(call, send_call);
             // The id of a publish is not that of a message in a queue.
@@ -130,7 +130,7 @@ impl Requests {
         self.steps.extend(steps.into_iter().map(|step| (to, queue, step)));
         self.calls.push(Call {
             number,
-            client: "command".to_owned(),
+            client: client.to_owned(),
             zone: ZONE.to_owned(),
             operation,
             words: name,
@@ -323,7 +323,7 @@ fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &
         }
         "DeleteMessage" | "DeleteMessageBatch" => {
             let deletion = match end {
-                CallEnd::Ok if fields::of_entries(response, "Failed", "Code").is_empty() => Deletion::Accepted,
+                CallEnd::Ok if !fields::has_failed_entries(response) => Deletion::Accepted,
                 // The messages of a batch that were not deleted turn up again.
                 CallEnd::Ok | CallEnd::Unknown => Deletion::Unknown,
                 CallEnd::Failed => Deletion::Refused,

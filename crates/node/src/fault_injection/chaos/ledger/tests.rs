@@ -73,3 +73,20 @@ fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_and_is_not_ma
     ledger.used(&handles[0]);
     assert_matches!(proofs(&ledger)[..], []);
 }
+
+#[test]
+fn only_the_attempts_of_the_first_call_fail_and_not_for_ever() {
+    let (mut ledger, send) = (Ledger::default(), request("SendMessages", &[1]));
+    let mut fail = |id| ledger.fail_call(&send, (Behaviour::FailedSend, Calls::Sends), id);
+    assert_eq!([fail(Some(1)), fail(Some(2)), fail(None)], [Some(Attempt::First), None, None]);
+    let retries = std::iter::repeat_with(|| fail(Some(1))).take(100).flatten().count();
+    assert_eq!(retries + 1, usize::from(MAX_FAILED_ATTEMPTS));
+    assert_eq!(ledger.report().counts(Behaviour::FailedSend).acted, 1);
+}
+
+#[test]
+fn client_without_ids_of_calls_meets_one_failed_attempt() {
+    let (mut ledger, delete) = (Ledger::default(), request("DeleteMessages", &[]));
+    let mut fail = || ledger.fail_call(&delete, (Behaviour::LostResponse, Calls::Deletes), None);
+    assert_eq!([fail(), fail()], [Some(Attempt::First), None]);
+}

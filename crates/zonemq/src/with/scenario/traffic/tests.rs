@@ -16,7 +16,7 @@ fn note(requests: &mut Requests, [from, to]: [u64; 2], form: &str, status: u16, 
         took: Duration::from_millis(to - from),
         began: tokio::time::Instant::now(),
     };
-    requests.note(&exchange, Duration::from_millis(from));
+    requests.note(&exchange, "command", Duration::from_millis(from));
 }
 
 fn figures(requests: &Requests) -> serde_json::Value {
@@ -90,7 +90,7 @@ fn note_json(requests: &mut Requests, at: u64, operation: &str, input: &Value, o
         took: Duration::ZERO,
         began: tokio::time::Instant::now(),
     };
-    requests.note(&exchange, Duration::from_millis(at));
+    requests.note(&exchange, "command", Duration::from_millis(at));
 }
 
 /// Notes that a message is sent to the queue `jobs`, and received at once.

@@ -1,79 +1,49 @@
-//! The verdict on a run with chaos, and its explanation. Only the traffic can prove a mistake of the application: a
-//! failed run may just as well be the fault of its tests.
+//! Explains the verdict on a behaviour of the queues.
 
 use zonemq_faults::chaos::{Behaviour, Counts, Example, Finding, FindingKind};
 
-use super::runner::Run;
-use crate::terminal::paragraph::wrap;
+use super::verdict::{Evidence, Judgement, Verdict, counted, is_unseen};
+use crate::with::runner::Run;
 
-/// The result of running the command with one behaviour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Passed,
-    /// It passed, but never saw the behaviour.
-    Untested,
-    Failed,
-    /// It failed, but not because of the behaviour.
-    Unstable,
-    /// The traffic proves a mistake, whether or not it passed.
-    Mistake,
-}
-
-impl Verdict {
-    pub(super) fn of(behaviour: Behaviour, run: &Run) -> Verdict {
-        let counts = run.report.counts(behaviour);
-        if run.report.findings.iter().any(|finding| finding.is_proven) {
-            return Verdict::Mistake;
-        }
-        match (run.has_passed(), counts.acted) {
-            (false, 0) if run.is_report_whole => Verdict::Unstable,
-            (false, _) => Verdict::Failed,
-            (true, 0) => Verdict::Untested,
-            (true, _) if is_unseen(behaviour, &counts) => Verdict::Untested,
-            (true, _) => Verdict::Passed,
-        }
-    }
-}
-
-/// Whether the behaviour has made copies, none of which is known to have reached the command.
-fn is_unseen(behaviour: Behaviour, counts: &Counts) -> bool {
-    let makes_copies = matches!(behaviour, Behaviour::Redelivery | Behaviour::DuplicateWebhook);
-    makes_copies && counts.acted > 0 && counts.repeated == 0
-}
-
-fn row(name: &str, verdict: &str, details: &str) -> String {
-    format!("{name:<18} {verdict:<9} {details}")
-}
-
-pub(super) fn plain_line(run: &Run) -> String {
-    let verdict = if run.has_passed() { "passed" } else { "FAILED" };
-    row("without chaos", verdict, &format!("in {:.0} s", run.took.as_secs_f64().ceil()))
-}
-
-pub(super) fn skipped_line(behaviour: Behaviour) -> String {
+/// The judgement on a behaviour that had no chance in the run without chaos. `fails_sends` says whether it could have failed
+/// sends.
+pub(super) fn skipped(behaviour: Behaviour, fails_sends: bool) -> Judgement {
     let missing = match behaviour {
         Behaviour::ServerError => "no message was sent or received",
         Behaviour::Duplicate => "no response from a standard queue had room for a copy",
         Behaviour::FailedEntry => "no SendMessageBatch",
         Behaviour::Redelivery => "no first delivery from a standard queue was deleted",
-        Behaviour::Reorder | Behaviour::EmptyPoll => "no message was received from a standard queue",
+        Behaviour::Reorder | Behaviour::EmptyPoll | Behaviour::Overlap => {
+            "no message was received from a standard queue"
+        }
         Behaviour::FailedPublish => "no PublishBatch",
         Behaviour::DuplicateWebhook => "no HTTP endpoint was called",
+        Behaviour::FailedSend if !fails_sends => "only on request, since it could hit the sends of the tests too",
+        Behaviour::FailedSend => "the application sent no message",
+        Behaviour::LostResponse if fails_sends => "the application sent and deleted no message",
+        Behaviour::FailedDelete | Behaviour::LostResponse => "no message was deleted",
     };
-    row(behaviour.name(), "skipped", missing)
+    Judgement::skipped(missing)
 }
 
-fn counted(count: u64, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
+pub(super) fn judge(behaviour: Behaviour, verdict: Verdict, run: &Run, evidence: Evidence) -> Judgement {
+    Judgement {
+        verdict,
+        details: details(behaviour, run),
+        explanations: explanations(behaviour, verdict, run, evidence),
+    }
 }
 
-/// The verdict, and what the behaviour has done.
-pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String {
-    let Counts { acted, repeated, .. } = run.report.counts(behaviour);
+/// What the behaviour has done.
+fn details(behaviour: Behaviour, run: &Run) -> String {
+    let Counts { acted, repeated, first, .. } = run.chaos.report.counts(behaviour);
+    let calls = counted(acted, "call", "calls");
+    let first_call = first.map_or_default(|it| format!("; the first was a {} in {:?}", it.operation, it.queue));
     let messages = counted(acted, "message", "messages");
     let repeated_count = counted(repeated, "was", "were");
     let done = match behaviour {
-        _ if acted == 0 && !run.is_report_whole => "it is unknown whether it has acted".to_owned(),
+        _ if acted == 0 && !run.chaos.is_whole => "it is unknown whether it has acted".to_owned(),
+        Behaviour::Overlap if acted == 0 => "no second receiver asked for a message in time".to_owned(),
         _ if acted == 0 => "it had no chance to act".to_owned(),
         Behaviour::ServerError => {
             format!("{} failed; {repeated_count} repeated", counted(acted, "request", "requests"))
@@ -90,40 +60,24 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
             format!("{messages} went to an HTTP endpoint twice; {repeated_count} answered twice")
         }
         Behaviour::EmptyPoll => format!("{} empty", counted(acted, "short poll was", "short polls were")),
-    };
-    let word = match verdict {
-        Verdict::Passed => "passed",
-        Verdict::Untested => "untested",
-        Verdict::Failed => "FAILED",
-        Verdict::Unstable => "UNSTABLE",
-        Verdict::Mistake => "MISTAKE",
+        Behaviour::FailedSend | Behaviour::FailedDelete => format!("{calls} failed in all attempts{first_call}"),
+        Behaviour::LostResponse => format!("{calls} took effect, but failed{first_call}"),
+        Behaviour::Overlap => format!("{messages} went to two receivers at once"),
     };
     let remarks = [
-        (!run.is_report_whole, "; a node was stopped, and its counts are lost"),
-        (run.was_switched_off, "; the command has switched chaos off"),
+        (!run.chaos.is_whole, "; a node was stopped, and its counts are lost"),
+        (run.chaos.was_switched_off, "; the command has switched chaos off"),
         (run.code.is_none(), "; the command did not end, and was killed"),
     ];
     let end: String = remarks.into_iter().filter_map(|(condition, text)| condition.then_some(text)).collect();
-    row(behaviour.name(), word, &(done + &end))
+    done + &end
 }
 
-/// The runs that support blaming a behaviour for a failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Evidence {
-    OneRun,
-    /// This many runs with the behaviour have failed, and those without it before, between and after them have passed.
-    Repeated(usize),
-}
-
-/// A paragraph for the verdict, if it needs one, and for each finding.
-pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, evidence: Evidence) -> Vec<String> {
-    let counts = run.report.counts(behaviour);
-    let is_unseen = is_unseen(behaviour, &counts) && run.is_report_whole;
+fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, evidence: Evidence) -> Vec<String> {
+    let counts = run.chaos.report.counts(behaviour);
+    let is_unseen = is_unseen(behaviour, &counts) && run.chaos.is_whole;
     let verdict_paragraph = match (verdict, evidence, &counts.first) {
-        (Verdict::Failed | Verdict::Unstable, Evidence::OneRun, _) => Some(
-            "the command failed. One run does not show whether this behaviour is the reason: --chaos without a name compares several runs.".to_owned(),
-        ),
-        (Verdict::Failed, Evidence::Repeated(times), first) => {
+        (Verdict::Failed, Evidence::Repeated { .. }, first) => {
             let cause = match first {
                 Some(first) if is_unseen && behaviour == Behaviour::Redelivery => format!(
                     "The deleted {} returned, but was not received again, so no handler saw a copy. A test may have \
@@ -132,12 +86,10 @@ pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, ev
                 ),
                 _ => possible_cause(behaviour, first.as_ref()),
             };
-            Some(format!("the command failed {times} times with this behaviour, and never without it. {cause}"))
+            evidence.describe(verdict).map(|text| format!("{text} {cause}"))
         }
-        (Verdict::Unstable, ..) => Some(
-            "the command failed, but not only or not always because of this behaviour, so it is not blamed. Make the tests repeatable first.".to_owned(),
-        ),
-        (Verdict::Untested, ..) if !run.is_report_whole => None,
+        (Verdict::Failed | Verdict::Unstable, ..) => evidence.describe(verdict),
+        (Verdict::Untested, ..) if !run.chaos.is_whole => None,
         (Verdict::Untested, ..) if is_unseen && behaviour == Behaviour::DuplicateWebhook => Some(
             "the endpoint did not answer a second call, so its handler may not have been tested. Keep it running for a moment after the first one, and check the result after that.".to_owned(),
         ),
@@ -147,10 +99,12 @@ pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, ev
         (Verdict::Untested, ..) if behaviour == Behaviour::Reorder => Some(
             "no message could be overtaken. Let a test send several before it receives them. If it receives one at a time, the queue needs a visibility timeout, and a maxReceiveCount of at least 3 or none.".to_owned(),
         ),
+        (Verdict::Untested, ..) if behaviour == Behaviour::Overlap => Some(
+            "a race needs two receivers. Run two workers at once, for example with --procfile and --scale worker=2.".to_owned(),
+        ),
         _ => None,
     };
-    let paragraphs = verdict_paragraph.into_iter().chain(run.report.findings.iter().map(finding));
-    paragraphs.map(|text| wrap(&format!("{behaviour}: {text}"))).collect()
+    verdict_paragraph.into_iter().chain(run.chaos.report.findings.iter().map(finding)).collect()
 }
 
 /// The first characters of the id, and the queue.
@@ -195,6 +149,30 @@ fn possible_cause(behaviour: Behaviour, first: Option<&Example>) -> String {
             "an empty response means an empty queue",
             "A short poll of SQS asks only some of its servers",
             "Set WaitTimeSeconds, or poll again",
+        ),
+        Behaviour::FailedSend => (
+            "a send always succeeds in the end",
+            "An outage of AWS can outlast all retries of the SDK",
+            "Store the message in the transaction that commits its cause, and send it from there until that succeeds (a \
+             transactional outbox); a worker can instead leave its own message undeleted",
+        ),
+        Behaviour::FailedDelete => (
+            "a delete always succeeds",
+            "An outage of AWS can outlast all retries of the SDK, and the message returns",
+            "Make all effects of the handler idempotent, and go on after the error. In a FIFO queue, the test must wait for \
+             the visibility timeout",
+        ),
+        Behaviour::LostResponse => (
+            "a call that has failed had no effect",
+            "A response can be lost after its request has taken effect",
+            "Delete a message only after its work is committed, and send a message again with the same idempotency key, \
+             which its receiver checks",
+        ),
+        Behaviour::Overlap => (
+            "only one worker has a message at a time",
+            "AWS can give a message of a standard queue to a second worker while the first is at work",
+            "A check before the work does not prevent this race: let a unique key or a conditional write in the database \
+             reject the second result",
         ),
     };
     let case = first.map(|it| format!("The first case was {}. ", place(it)));
