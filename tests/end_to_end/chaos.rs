@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
+use aws_sdk_sqs::Client;
+use aws_sdk_sqs::config::retry::RetryConfig;
 use aws_sdk_sqs::types::QueueAttributeName;
 use serde_json::Value;
 use tokio::task::JoinSet;
@@ -218,6 +220,45 @@ async fn chaos_under_up_ends_with_a_restart_and_the_handle_of_a_copy_outlasts_th
     orders.send("b").await;
     assert_eq!(bodies(&orders.receive().await), ["b"]);
     assert_eq!(orders.counts().await.in_flight, 1);
+}
+
+#[tokio::test]
+async fn failed_call_fails_in_all_attempts_and_has_an_effect_only_if_its_response_is_lost() {
+    for (behaviour, stored) in [("failed-send", 0), ("lost-response", 2)] {
+        let server = Server::start(&["--chaos", behaviour]);
+        let retries = RetryConfig::standard().with_max_attempts(2).with_initial_backoff(Duration::from_millis(1));
+        let client = Client::from_conf(client::connect(server.api).config().to_builder().retry_config(retries).build());
+        let queue = Queue::create(&client, "orders", &[]).await;
+        let send = || client.send_message().queue_url(&queue.url).message_body("a").send();
+        assert!(send().await.is_err(), "{behaviour}");
+        assert_eq!(queue.counts().await.visible, stored, "{behaviour}");
+        send().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn messages_of_a_worker_whose_delete_has_failed_return_without_their_timeout() {
+    let server = Server::start(&["--chaos=failed-delete"]);
+    let client = client::connect(server.api);
+    let queue = Queue::create(&client, "orders", &[(QueueAttributeName::VisibilityTimeout, "43200")]).await;
+    queue.send("a").await;
+    queue.send("b").await;
+    let handle = queue.receive().await.remove(0).receipt_handle;
+    assert!(client.delete_message().queue_url(&queue.url).set_receipt_handle(handle).send().await.is_err());
+    assert_eq!(queue.receive().await.len(), 2);
+}
+
+#[tokio::test]
+async fn two_receivers_get_the_first_message_once_and_either_can_delete_it() {
+    let server = Server::start(&["--chaos=overlap"]);
+    let queue = Queue::create(&client::connect(server.api), "orders", &[]).await;
+    queue.send("a").await;
+    let receive = async || queue.receiver().wait_time_seconds(20).send().await.unwrap().messages.unwrap();
+    let (one, other) = tokio::join!(receive(), receive());
+    assert_eq!([bodies(&one), bodies(&other)], [["a"], ["a"]]);
+    assert_ne!(one[0].receipt_handle, other[0].receipt_handle);
+    queue.delete(&other[0]).await;
+    assert_eq!((queue.counts().await.in_flight, server.acted(Behaviour::Overlap).await), (0, 1));
 }
 
 #[tokio::test]

@@ -30,7 +30,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("functions", &["trigger orders --url http://localhost:3002/2015-03-31/functions/shop-dev-charge/invocations"]),
     ("testing", &["with -- pytest"]),
     ("chaos", &["wait orders"]),
-    ("chaos", &["logs --follow worker"]),
+    ("procfile", &["logs --follow worker"]),
     ("testing", &["test --port 4566"]),
     ("monitor", &["status"]),
     ("console", &["top"]),

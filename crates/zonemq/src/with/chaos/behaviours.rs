@@ -107,10 +107,10 @@ fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, evidence: Evi
     verdict_paragraph.into_iter().chain(run.chaos.report.findings.iter().map(finding)).collect()
 }
 
-/// The first characters of the id, and the queue.
-fn place(Example { queue, message_id, .. }: &Example) -> String {
+/// The first characters of the id, or else the operation, and the queue.
+fn place(Example { queue, message_id, operation }: &Example) -> String {
     let id = message_id.as_ref().map(|id| format!("message {id:.8} "));
-    format!("{}in {queue:?}", id.unwrap_or_default())
+    format!("{}in {queue:?}", id.unwrap_or_else(|| format!("a {operation} ")))
 }
 
 fn possible_cause(behaviour: Behaviour, first: Option<&Example>) -> String {
