@@ -44,6 +44,18 @@ def test_the_items_and_events_of_deleted_messages_outlast_a_crash(cluster):
     assert set(app.keys_in("uploads", len(BODIES))) == set(BODIES)
 
 
+def test_acknowledged_events_outlast_a_crash(cluster):
+    app = cluster.up(*WITH_MINISTACK)
+    app.events.put_rule(Name="orders", EventPattern='{"source": ["shop"]}')
+    app.events.put_targets(Rule="orders", Targets=[{"Id": "1", "Arn": app.queue("work")}])
+    # On slow disks, the events would still be in the outbox at the crash.
+    assert cluster.run("fault", "slow-disk", "all", "--fsync", "100ms", "--no-watch")[0] == 0
+    for _ in range(3):
+        app.events.put_events(Entries=[{"Source": "shop", "DetailType": "a", "Detail": "{}"}] * 10)
+    cluster.kill_ministack()
+    assert len(app.events_in("work", 30)) == 30
+
+
 def test_a_message_stays_hidden_until_the_save_succeeds_and_needs_none_without_a_change(cluster):
     app = cluster.up(*WITH_MINISTACK)
     app.table("orders")

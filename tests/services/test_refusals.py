@@ -7,7 +7,11 @@ from earlier_state import ARN, IGNORED, ROLE
 from guarded_api import guarded_api
 
 QUEUE, STREAM = ARN("sqs", "work"), ARN("kinesis", "stream/shop")
+ACTION = "arn:aws:apigateway:us-east-1:{}".format
+POST = {"post": {"x-amazon-apigateway-integration": {"uri": ACTION("sqs:action/SendMessage")}}}
 REFUSED = IGNORED | {
+    "sqs:action": resource("ApiGateway::RestApi", Body={"paths": {"/orders": POST}}),
+    "PutItem": resource("ApiGateway::Method", Integration={"Uri": ACTION("dynamodb:action/PutItem")}),
     "DefinitionUri": resource("ApiGatewayV2::Api", BodyS3Location={"Bucket": "a", "Key": "b"}),
     "DisableExecuteApiEndpoint": resource("ApiGatewayV2::Api", DisableExecuteApiEndpoint=True),
     "responseParameters": guarded_api("iam", {"responseParameters": {"200": {"a": "b"}}})["Api"],
@@ -55,6 +59,13 @@ def integration(app):
     app.apigatewayv2.update_integration(**ids, ResponseParameters={"200": {"a": "b"}})
 
 
+def method(app):
+    api = app.apigateway.create_rest_api(name="shop")
+    at = {"restApiId": api["id"], "resourceId": api["rootResourceId"], "httpMethod": "POST"}
+    app.apigateway.put_method(**at, authorizationType="NONE")
+    app.apigateway.put_integration(**at, type="AWS", uri=ACTION("events:action/PutEvents"))
+
+
 def mapping(app):
     stream = app.table("orders", has_stream=True)
     ends = {"FunctionName": app.function("reader"), "EventSourceArn": stream}
@@ -82,6 +93,7 @@ CALLS = {
     "AlarmActions": alarm,
     "DurableConfig": function,
     "responseParameters": integration,
+    "PutEvents": method,
     "StartingPosition=AT_TIMESTAMP": mapping,
     "DeadLetterConfig": pipe,
     "Targets.Arn": rule,

@@ -28,6 +28,7 @@ TARGET = r"""Arn=arn:[^:]+:(events|lambda|logs|sns|sqs|states|scheduler:::aws-sd
     RetryPolicy"""
 STREAM = """BatchSize MaximumBatchingWindowInSeconds OnPartialBatchItemFailure StartingPosition
     ParallelizationFactor Maximum(RecordAgeInSeconds|RetryAttempts)=-1"""
+REST_URI = "Uri=arn:[^:]+:apigateway:[^:]*:(?!lambda|sns|sqs:path)"
 PROTOCOL = "Protocol=(email|email-json|https?|lambda|sqs)"
 
 
@@ -36,10 +37,11 @@ def below(path: str, words: str) -> str:
 
 
 KNOWN = {
+    "AWS::ApiGateway::Method": rf"(?!(Integration\.)?{REST_URI})\w+",
     "AWS::ApiGateway::RestApi": rf"""{OPENAPI} ApiKeySourceType=HEADER BinaryMediaTypes Mode Version
         EndpointAccessMode EndpointConfiguration MinimumCompressionSize Parameters SecurityPolicy
-        {IN_BODY}(integration|binary-media-types|gateway-responses|minimum-compression-size)
-        {IN_BODY}(api-key-source=HEADER|auth\.type=NONE|request-validators)""",
+        {IN_BODY}(binary-media-types|gateway-responses|minimum-compression-size|request-validators)
+        {IN_BODY}(integration(?!\.{REST_URI})|api-key-source=HEADER|auth\.type=NONE)""",
     "AWS::ApiGatewayV2::Api": rf"""{OPENAPI} (ApiKey|Route)SelectionExpression BasePath=ignore
         CorsConfiguration DisableSchemaValidation IpAddressType ProtocolType Version
         {below(IN_BODY + "integration(s[.][^.]+)?", INTEGRATION)}""",

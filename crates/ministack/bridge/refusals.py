@@ -27,6 +27,7 @@ CALLS: dict[str, tuple[str, Callable[..., Any]]] = {
         "AWS::ApiGatewayV2::Integration",
         lambda it, api, key, *rest: rest and it._integrations.get(api, {}).get(key),
     ),
+    "apigateway_v1 _put_integration": ("AWS::ApiGateway::Method", lambda *_: None),
     "eventbridge _put_targets": (
         "AWS::Events::Rule",
         lambda it, by: {
@@ -47,7 +48,7 @@ CALLS: dict[str, tuple[str, Callable[..., Any]]] = {
         lambda it, name, new: it._schedules.get(f"{new.get('GroupName', 'default')}/{name}"),
     ),
 }
-ERRORS = {"apigateway": "BadRequest", "lambda_svc": "InvalidParameterValue"}
+ERRORS = {"apigateway": "BadRequest", "lambda": "InvalidParameterValue"}
 
 
 def settings_in(value: Any, path: str = "") -> Iterator[str]:
@@ -102,7 +103,8 @@ def call(name: str, kind: str, find: Callable[..., Any], handle: Any, *request: 
             return proceed()
         return put(kind, request[-1], find(service(name), *request) or {}, proceed)
     except ValueError as error:
-        return error_response_json(f"{ERRORS.get(name, 'Validation')}Exception", str(error))
+        code = ERRORS.get(name.partition("_")[0], "Validation")
+        return error_response_json(f"{code}Exception", str(error))
     except UnavailableError as error:
         return error_response_json("ServiceException", str(error), 500)
 

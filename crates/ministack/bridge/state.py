@@ -70,6 +70,7 @@ class State:
             patches.replace(module, name)(self._call_and_note_change)
         patches.replace("services.stepfunctions", "_start_execution")(self._call_and_note_change)
         patches.replace("services.lambda_svc", "_execute_function_dispatch")(self._call_function)
+        patches.replace("services.eventbridge", "handle_request")(self._hold_response)
         patches.replace("app", "_handle_admin_reset")(self._reset)
         patches.replace("services.lambda_svc", "_prune_orphan_code_blobs")(self._prune_later)
         patches.after_import("services.dynamodb")(keep_streams)
@@ -91,6 +92,13 @@ class State:
             return original(*arguments)
         finally:
             self._may_have_changed = True
+
+    async def _hold_response(self, original: Callable[..., Awaitable[Any]], *request: Any) -> Any:
+        """Acknowledges events once zonemq has them, since nothing else holds them."""
+        response = await original(*request)
+        if request[2].get("x-amz-target", "").endswith(".PutEvents"):
+            await asyncio.to_thread(self._outbox.catch_up)
+        return response
 
     async def _reset(self, original: Callable[..., Awaitable[Any]], *request: Any) -> Any:
         """Saves the state after a reset, so that a crash cannot bring deleted data back."""
