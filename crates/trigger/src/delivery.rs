@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::event::{self, Record};
 use crate::function::{CallError, Function};
@@ -150,20 +150,23 @@ impl Delivery {
     ) -> (T, bool) {
         let mut call = pin!(call);
         let first_timeout = self.timeout_of_receive(queue);
-        let until_renewal = async {
-            sleep(HOLD_AFTER).await;
-            let time = match first_timeout {
-                Some(time) => time,
-                None => self.queue.visibility_timeout(queue).await,
-            };
-            sleep_until(received_at + (time / 2).saturating_sub(self.mapping.batching().window + RENEWAL_MARGIN)).await;
+        if !self.function.is_trusted {
+            return (call.await, false);
+        }
+        if let Ok(called) = timeout(HOLD_AFTER, &mut call).await {
+            return (called, first_timeout.is_some());
+        }
+        // No request is cancelled: a scenario would count it as failed, and a late renewal could undo the timeout that
+        // is set after the call.
+        let time = match first_timeout {
+            Some(time) => time,
+            None => self.queue.visibility_timeout(queue).await,
         };
-        tokio::select! {
-            called = &mut call => return (called, first_timeout.is_some()),
-            () = until_renewal, if self.function.is_trusted => {}
+        let renewal = received_at + (time / 2).saturating_sub(self.mapping.batching().window + RENEWAL_MARGIN);
+        if let Ok(called) = timeout_at(renewal, &mut call).await {
+            return (called, first_timeout.is_some());
         }
         loop {
-            // A renewal is never cancelled, or it could undo the timeout that is set after the call.
             let _ = self.queue.hide(queue, records, OPEN_CALL_TIMEOUT).await;
             if let Ok(called) = timeout(OPEN_CALL_TIMEOUT / 3, &mut call).await {
                 return (called, true);
