@@ -28,6 +28,15 @@ WORKERS = {
         "crash",
     ),
 }
+# A worker that forgets to await its work, and deletes the messages of a batch at once.
+HASTY = """
+const { CreateQueueCommand, SQSClient } = require("@aws-sdk/client-sqs");
+const sqs = new SQSClient();
+const work = (it) => require("fs").writeFileSync(`${process.env.ZONEMQ_RUN_DIR}/${it.Body}`, "");
+const handleMessage = async (it) => (setTimeout(work, 300, it), it);
+sqs.send(new CreateQueueCommand({ QueueName: "orders" })).then(({ QueueUrl: queueUrl }) =>
+  require("sqs-consumer").Consumer.create({ sqs, queueUrl, batchSize: 5, handleMessage }).start());
+"""
 
 
 def test_the_correct_service_passes_all_behaviours(zonemq):
@@ -75,6 +84,28 @@ def test_only_the_unsafe_worker_of_each_library_is_blamed(zonemq, way, variables
     assert (code, blamed(output)) == ((1, {behaviour}) if variables else (0, set()))
     # The command's own sends meet no fault.
     assert verdicts(output).get("failed-send", ["skipped"])[0] == "skipped"
+
+
+def test_concurrent_deletes_before_the_work_are_blamed_after_the_first(zonemq):
+    zonemq.write("workers/Procfile", "worker: node hasty.js")
+    zonemq.write("workers/hasty.js", HASTY)
+    line = "with --procfile workers/Procfile --chaos=crash"
+    code, output = zonemq.run(line, "python3", "workers/orders.py", "queue")
+    assert code == 1 and "killed after its first DeleteMessage" in verdicts(output)["crash"][1]
+
+
+def test_a_fifo_message_is_not_hidden_for_longer_than_a_test_waits(zonemq):
+    script = """
+import boto3
+sqs = boto3.client("sqs")
+settings = {"FifoQueue": "true", "VisibilityTimeout": "300", "ContentBasedDeduplication": "true"}
+url = sqs.create_queue(QueueName="orders.fifo", Attributes=settings)["QueueUrl"]
+sqs.send_message(QueueUrl=url, MessageBody="a", MessageGroupId="a")
+(message,) = sqs.receive_message(QueueUrl=url)["Messages"]
+sqs.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
+"""
+    found = verdicts(zonemq.ok("with --chaos=failed-delete", "python3", "-c", script))
+    assert found["failed-delete"][0] == "untested"
 
 
 def test_a_key_in_the_code_makes_crash_untested(zonemq):

@@ -129,9 +129,8 @@ def test_a_copy_dies_with_its_zone_and_its_lost_message_is_named(zonemq, auth):
     zonemq.ok("wait")
     assert zonemq.copies()["worker.1"]["state"] == "running"
     assert "rent was paid 0 times" in customer("print(ledger.audit())")
-    assert "worker.1 received it from payouts, deleted it, and was killed" in zonemq.ok(
-        f"trace {lost}"
-    )
+    story = r"worker\.1 received it from payouts, deleted it after \S+ s, and was killed after"
+    assert re.search(story, zonemq.ok(f"trace {lost}"))
 
 
 def test_a_fault_of_a_process_leaves_the_nodes_and_the_other_copies_alone(zonemq):
@@ -157,6 +156,7 @@ def test_a_fault_of_a_process_leaves_the_nodes_and_the_other_copies_alone(zonemq
     [
         ("isolate", "zone:a", "cut_off"),
         ("pause", "zone:a", "paused"),
+        ("pause", "worker.1", "paused"),
         ("kill", "worker.1", "down"),
         ("stop-workers", "zone:a", "down"),
     ],
@@ -164,7 +164,7 @@ def test_a_fault_of_a_process_leaves_the_nodes_and_the_other_copies_alone(zonemq
 def test_another_copy_gets_the_message_of_one_that_a_scenario_hits(zonemq, kind, target, span):
     zonemq.write("workers/slow.py", SLOW_WORKER)
     zonemq.write("workers/Procfile", "worker: python3 slow.py")
-    fault = f'kind = "{kind}"\ntarget = "{target}"\nat = 0.7\nlasts = 60'
+    fault = f'kind = "{kind}"\ntarget = "{target}"\nat = 0.7\nlasts = 12'
     zonemq.write("faults.toml", f"run.seconds = 90\n[[fault]]\n{fault}")
     line = f"with {ORDERS} --scenario faults.toml --json out.json --report out.html"
     output = zonemq.ok(line, "python3", "-c", SEND_AND_WAIT)
@@ -172,6 +172,11 @@ def test_another_copy_gets_the_message_of_one_that_a_scenario_hits(zonemq, kind,
     command = json.loads((zonemq.folder / "out.json").read_text())["command"]
     receivers = [[it["copy"] for it in message["deliveries"]] for message in command["messages"]]
     assert ["worker.1", "worker.2"] in receivers
+    assert "Nothing was tested" not in output
+    if kind == "pause":
+        # The command has waited until the first copy has finished its work too.
+        ends = {it["end"] for message in command["messages"] for it in message["deliveries"]}
+        assert ends == {"deleted"}
     assert span in [it["kind"] for it in command["lanes"][0]["spans"]]
     assert "worker.2 received it at" in (zonemq.folder / "out.html").read_text()
 

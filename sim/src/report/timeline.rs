@@ -46,6 +46,7 @@ pub(crate) fn timeline(case: &Case, scenario: &Scenario, finished: &Finished, mu
         scenario.teaches.trim().to_owned()
     };
     let mut timeline = Timeline {
+        command: None,
         scenario: case.scenario.clone(),
         teaches,
         question: scenario.question.clone(),

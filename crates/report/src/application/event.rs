@@ -64,6 +64,11 @@ pub struct MessageName {
 const MAX_NAMED: usize = 10;
 
 impl Ending {
+    /// Whether the copy was at work.
+    pub fn has_messages(&self) -> bool {
+        !(self.held.is_empty() && self.deleted.is_empty())
+    }
+
     /// The messages of the copy in one or two sentences, which begin with `subject`.
     pub fn describe_messages(&self, subject: &str) -> String {
         match (list(&self.held), list(&self.deleted)) {

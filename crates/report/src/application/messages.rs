@@ -124,6 +124,9 @@ impl Delivery {
             DeliveryEnd::Deleted => format!("deleted it{time}"),
         };
         match &self.copy_ended {
+            Some(CopyEnd { how, at_millis }) if self.ended_millis > Some(*at_millis) => {
+                format!("and {how}{} while its delete was on the way", at(*at_millis))
+            }
             Some(CopyEnd { how, at_millis }) => format!("{delete}, and {how}{}", at(*at_millis)),
             None => format!("and {delete}"),
         }

@@ -55,7 +55,8 @@ struct Life {
     group: ProcessGroup,
     began: Instant,
     is_ready: bool,
-    is_paused: bool,
+    /// The work in which a fault has paused it.
+    paused: Option<Ending>,
     /// When it is killed, once it has been asked to stop.
     kill_at: Option<Instant>,
 }
@@ -71,6 +72,7 @@ pub(super) struct Copy {
     last_ending: Option<Ending>,
     has_made_request: bool,
     activity: u64,
+    interruptions: usize,
     pub(super) work: Work,
     /// The messages of its ended processes, until the supervisor takes them.
     pub(super) left_behind: Vec<Held>,
@@ -89,6 +91,7 @@ impl Copy {
             last_ending: None,
             has_made_request: false,
             activity: 0,
+            interruptions: 0,
             work: Work::default(),
             left_behind: Vec::new(),
         }
@@ -142,11 +145,18 @@ impl Copy {
             self.early_ends += 1;
             self.end(describe(status), journal);
         } else if wanted == Wanted::Killed {
-            self.kill(journal);
-        } else if life.is_paused != (wanted == Wanted::Paused) {
-            life.is_paused ^= true;
-            life.group.signal(if life.is_paused { Signal::SIGSTOP } else { Signal::SIGCONT });
-            journal.add(&self.plan.place.name, if life.is_paused { EventKind::Paused } else { EventKind::Resumed });
+            self.interruptions += usize::from(self.kill(journal).has_messages());
+        } else if wanted == Wanted::Paused && life.paused.is_none() {
+            life.group.signal(Signal::SIGSTOP);
+            let work = life.paused.insert(self.work.unfinished("was paused".to_owned(), now));
+            self.interruptions += usize::from(work.has_messages());
+            journal.add(&self.plan.place.name, EventKind::Paused);
+        } else if let Some(work) = life.paused.take_if(|_| wanted == Wanted::Running) {
+            life.group.signal(Signal::SIGCONT);
+            if work.has_messages() {
+                self.work.resume(now);
+            }
+            journal.add(&self.plan.place.name, EventKind::Resumed);
         } else if now - life.began >= SETTLED_AFTER {
             (life.is_ready, self.early_ends) = (true, 0);
         } else if !life.is_ready {
@@ -158,8 +168,7 @@ impl Copy {
         self.starts += 1;
         match self.command(launcher).and_then(|mut command| ProcessGroup::start(&mut command)) {
             Ok(group) => {
-                self.life =
-                    Some(Life { group, began: Instant::now(), is_ready: false, is_paused: false, kill_at: None });
+                self.life = Some(Life { group, began: Instant::now(), is_ready: false, paused: None, kill_at: None });
                 journal.add(self.name(), EventKind::Started);
             }
             Err(error) => {
@@ -204,8 +213,9 @@ impl Copy {
         self.restart_at = now + pause.min(MAX_PAUSE);
         // The journal has the same fact, if the log cannot be written.
         let _ = self.open_log().and_then(|mut log| writeln!(log, "zonemq: {} {how}", self.name()));
-        let (ending, held) = std::mem::take(&mut self.work).end(how, now);
-        self.left_behind.extend(held);
+        let work = std::mem::take(&mut self.work);
+        let ending = work.unfinished(how, now);
+        self.left_behind.extend(work.held().cloned());
         journal.add(self.name(), EventKind::Ended(ending.clone()));
         self.last_ending.insert(ending).clone()
     }
@@ -242,6 +252,8 @@ impl Copy {
             has_made_request: self.has_made_request,
             is_busy: self.work.is_busy(Instant::now()),
             activity: self.activity,
+            interruptions: self.interruptions,
+            paused_work: self.life.as_ref().and_then(|it| it.paused.clone()),
             last_ending: self.last_ending.clone(),
         }
     }

@@ -79,6 +79,10 @@ impl ProcfileArgs {
 }
 
 impl Procfile {
+    pub(crate) fn has_process(&self, name: &str) -> bool {
+        self.processes.iter().any(|it| it.name == name)
+    }
+
     /// The names of all processes that have copies, and of these.
     pub(crate) fn names(&self) -> Vec<String> {
         let processes = self.processes.iter().filter(|it| it.copies > 0);

@@ -102,11 +102,16 @@ impl Work {
         self.working_until.iter().chain(self.retries.values()).any(|until| *until > now)
     }
 
-    /// Ends the work of a process that is gone. Returns what it leaves behind, and the messages that it held.
-    pub(super) fn end(self, how: String, now: Instant) -> (Ending, Vec<Held>) {
-        let last = self.last_deleted.filter(|(_, at)| self.deleted.is_empty() && now - *at < JUST_DELETED);
-        let deleted = self.deleted.into_iter().chain(last.map(|(name, _)| name)).collect();
-        (Ending { how, held: self.held.iter().map(|it| it.name.clone()).collect(), deleted }, self.held.into())
+    /// Notes that a process continues the work in which it was paused.
+    pub(super) fn resume(&mut self, now: Instant) {
+        self.working_until = Some(now + WORK_TIME);
+    }
+
+    /// The work that may be unfinished if the process stops now.
+    pub(super) fn unfinished(&self, how: String, now: Instant) -> Ending {
+        let last = self.last_deleted.iter().filter(|(_, at)| self.deleted.is_empty() && now - *at < JUST_DELETED);
+        let deleted = self.deleted.iter().chain(last.map(|(name, _)| name)).cloned().collect();
+        Ending { how, held: self.held.iter().map(|it| it.name.clone()).collect(), deleted }
     }
 }
 
@@ -123,11 +128,13 @@ mod tests {
         let (mut work, now) = (Work::default(), Instant::now());
         for batch in [["a", "b"], ["c", "d"]] {
             work.begin_request(true, now);
-            batch.iter().for_each(|id| work.receive(message(id), now));
+            for id in batch {
+                work.receive(message(id), now);
+            }
             work.delete(batch[0], now);
         }
         work.give_back("b");
-        let (ending, _) = work.end(String::new(), now + JUST_DELETED);
+        let ending = work.unfinished(String::new(), now + JUST_DELETED);
         assert_eq!((ending.held, ending.deleted), (vec![message("d").name], vec![message("c").name]));
     }
 

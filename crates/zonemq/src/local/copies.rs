@@ -46,6 +46,10 @@ pub(crate) struct CopyReport {
     pub(crate) is_busy: bool,
     /// The number of its sends, deliveries and deletes.
     pub(crate) activity: u64,
+    /// How often a fault has killed or paused it while it held a message, or had just deleted one.
+    pub(crate) interruptions: usize,
+    /// Its messages at the start of the present pause.
+    pub(crate) paused_work: Option<Ending>,
     pub(crate) last_ending: Option<Ending>,
 }
 

@@ -204,8 +204,13 @@ fn receivers(folder: &DataFolder, id: &str) -> Option<String> {
     let ago = |at: u64| format!("{:.1}", Duration::from_millis(now_millis().saturating_sub(at)).as_secs_f64());
     for history in histories.iter().filter(|it| it.id.eq_ignore_ascii_case(id)) {
         for delivery in &history.deliveries {
-            let says =
-                format!("{} received it from {}, {}", delivery.copy, history.queue, delivery.fate(|_| String::new()));
+            let later = |at: u64| {
+                format!(
+                    " after {:.1} s",
+                    Duration::from_millis(at.saturating_sub(delivery.received_millis)).as_secs_f64()
+                )
+            };
+            let says = format!("{} received it from {}, {}", delivery.copy, history.queue, delivery.fate(later));
             table.add_row([ago(delivery.received_millis), says]);
         }
     }

@@ -6,6 +6,7 @@ use anyhow::anyhow;
 use clap::Args;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
+use zonemq_report::application::Ending;
 
 use crate::client::status::best_node;
 use crate::client::view::View;
@@ -102,11 +103,14 @@ fn busy_queues(queues: &[Queue], named: &[String]) -> Result<Vec<String>, Failur
     Ok(sentences.collect())
 }
 
-/// Why a copy may still act. One that a fault has stopped, or that keeps ending, is not waited for.
+/// Why a copy may still act. One that a fault has killed, or that keeps ending, is not waited for.
 fn busy_copy(copy: &CopyReport) -> Option<String> {
     match copy.status.state {
         State::Starting | State::Restarting => Some(format!("{} is {}", copy.status.name, copy.status.state)),
         State::Running if copy.is_busy => Some(format!("{} is at work", copy.status.name)),
+        State::Paused if copy.paused_work.as_ref().is_some_and(Ending::has_messages) => {
+            Some(format!("{} is paused during its work", copy.status.name))
+        }
         _ => None,
     }
 }

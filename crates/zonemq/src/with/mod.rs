@@ -182,7 +182,7 @@ impl WithArgs {
 /// Runs the command as often as the options ask, and returns the exit code.
 pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let procfile = args.application.read()?;
-    let selection = args.chaos.selection(procfile.is_some())?;
+    let selection = args.chaos.selection(procfile.as_ref())?;
     let outputs = Outputs { report: args.report.clone(), json: args.json.clone() };
     let has_other_services = args.other_services().other_services.is_some();
     let seed = args.seed.unwrap_or(DEFAULT_SEED);

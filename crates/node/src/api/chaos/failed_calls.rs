@@ -5,10 +5,14 @@ use zonemq_faults::chaos::{Behaviour, Calls};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
+use zonemq_queue::time::Seconds;
 
 use super::{Call, Executed, Failed, allows_deliveries};
 use crate::api::chaos_commands::DUPLICATE_BIT;
 use crate::fault_injection::chaos::ledger::Attempt;
+
+/// Chaos releases no message of a FIFO queue, so a test must wait for its visibility timeout.
+const MAX_FIFO_TIMEOUT: Seconds = Seconds(60);
 
 impl Call<'_> {
     /// Fails the request if it belongs to the call that the behaviour hits. Returns its result if it had to be executed to
@@ -50,8 +54,8 @@ impl Call<'_> {
         Err(Failed(behaviour))
     }
 
-    /// Whether all messages of the client, and these, may be delivered once more. A failure must not turn a message of a
-    /// correct application into a dead letter.
+    /// Whether all messages of the client, and these, can be delivered once more, and soon. A failure must neither turn a
+    /// message of a correct application into a dead letter, nor hide it for longer than a test waits.
     async fn can_messages_return(&self, others: Option<(&QueueKey, &Vec<ReceiptHandle>)>) -> bool {
         let held = self.chaos.locked().holdings.of(self.client.access_key);
         let others = others.into_iter().flat_map(|(queue, handles)| handles.iter().map(move |it| (queue, it)));
@@ -59,7 +63,9 @@ impl Call<'_> {
         let mut needed: Vec<_> = all.map(|(queue, handle)| (queue, handle.receive_count.saturating_add(1))).collect();
         needed.dedup();
         for (queue, deliveries) in needed {
-            if self.describe(queue).await.is_some_and(|it| !allows_deliveries(&it, deliveries)) {
+            let Some(description) = self.describe(queue).await else { continue };
+            let is_late = queue.is_fifo() && description.attributes.visibility_timeout > MAX_FIFO_TIMEOUT;
+            if is_late || !allows_deliveries(&description, deliveries) {
                 return false;
             }
         }

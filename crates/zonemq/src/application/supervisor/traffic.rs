@@ -11,7 +11,7 @@ use zonemq_report::application::{EventKind, MessageName};
 use zonemq_sqs::shared::{INVOCATION_ID, claimed_access_key};
 
 use super::Supervision;
-use crate::application::crash::Moment;
+use crate::application::crash::{Crash, Moment};
 use crate::application::fields::{self, RECEIVE, hash, is_delete, is_send};
 use crate::application::work::Held;
 
@@ -107,6 +107,10 @@ impl Supervision {
             return;
         };
         let (copy, now) = (&mut self.copies[at], Instant::now());
+        // The requests that a copy has sent together with that of its crash are lost too, or the crash would not be before them.
+        if !copy.lives_since(now) && matches!(self.observations.crash, Some(Crash::Killed { .. })) {
+            return gate.reject();
+        }
         copy.note_request(operation == RECEIVE || is_send(&operation));
         copy.work.begin_request(operation == RECEIVE, now);
         if is_send(&operation) || is_delete(&operation) {

@@ -66,7 +66,7 @@ pub(super) fn on_their_way(zones: &BTreeSet<String>, rule: LinkRule, all: &[Plac
 }
 
 /// Waits until the supervisor has stopped these copies, which `faults.json` names already. Returns a sentence about the
-/// messages of each one that was killed.
+/// messages of each one.
 pub(super) async fn until_stopped(
     folder: &DataFolder,
     names: &[String],
@@ -78,9 +78,13 @@ pub(super) async fn until_stopped(
     copies::until_all(folder, |it| !is_hit(it) || [state, State::Stopped].contains(&it.status.state)).await?;
     let had_process =
         |it: &CopyReport| before.iter().any(|old| old.status.name == it.status.name && old.status.pid.is_some());
-    let killed =
-        copies::read(folder).into_iter().filter(|it| is_hit(it) && it.status.state == State::Killed && had_process(it));
-    Ok(killed.filter_map(|it| Some(it.last_ending?.describe_messages(&it.status.name))).collect())
+    let stopped =
+        copies::read(folder).into_iter().filter(|it| is_hit(it) && it.status.state == state && had_process(it));
+    let sentences = stopped.filter_map(|it| {
+        let work = if how == StopKind::Killed { it.last_ending } else { it.paused_work };
+        Some(work?.describe_messages(&it.status.name))
+    });
+    Ok(sentences.collect())
 }
 
 /// Lets these copies run again, and waits until they do.

@@ -11,12 +11,12 @@ pub(super) fn skipped(behaviour: Behaviour, fails_sends: bool) -> Judgement {
     let missing = match behaviour {
         Behaviour::ServerError => "no message was sent or received",
         Behaviour::Duplicate => "no response from a standard queue had room for a copy",
-        Behaviour::FailedEntry => "no SendMessageBatch",
+        Behaviour::FailedEntry => "the application made no SendMessageBatch",
         Behaviour::Redelivery => "no first delivery from a standard queue was deleted",
         Behaviour::Reorder | Behaviour::EmptyPoll | Behaviour::Overlap => {
             "no message was received from a standard queue"
         }
-        Behaviour::FailedPublish => "no PublishBatch",
+        Behaviour::FailedPublish => "the application made no PublishBatch",
         Behaviour::DuplicateWebhook => "no HTTP endpoint was called",
         Behaviour::FailedSend if !fails_sends => "only on request, since it could hit the sends of the tests too",
         Behaviour::FailedSend => "the application sent no message",
@@ -154,7 +154,8 @@ fn possible_cause(behaviour: Behaviour, first: Option<&Example>) -> String {
             "a send always succeeds in the end",
             "An outage of AWS can outlast all retries of the SDK",
             "Store the message in the transaction that commits its cause, and send it from there until that succeeds (a \
-             transactional outbox); a worker can instead leave its own message undeleted",
+             transactional outbox); a worker can instead leave its own message undeleted. If you have an outbox, let the test wait \
+             for its next poll, with `zonemq wait --quiet`",
         ),
         Behaviour::FailedDelete => (
             "a delete always succeeds",

@@ -1,5 +1,7 @@
 //! Explains the verdict on the behaviour `crash`.
 
+use zonemq_report::application::Ending;
+
 use super::verdict::{Evidence, Judgement, Verdict, counted};
 use crate::application::crash::{Crash, Moment, Place};
 use crate::application::fields::is_delete;
@@ -14,11 +16,11 @@ pub(super) fn judge(place: &Place, verdict: Verdict, run: &Run, evidence: Eviden
             if verdict != Verdict::Passed {
                 sentences.extend([format!("{killed}."), ending.describe_messages("It")]);
             }
-            sentences.extend((verdict == Verdict::Failed).then(|| remedy(place).to_owned()));
+            sentences.extend((verdict == Verdict::Failed).then(|| remedy(place, ending).to_owned()));
             killed
         }
         Some(Crash::Spared { queue }) => spared(queue),
-        None => format!("{} was not killed, because it never came to be {}", place.process, place.describe()),
+        None => format!("{} was to be killed {}, but never got there", place.process, place.describe()),
     };
     if run.code.is_none() {
         details += "; the command did not end, and was killed";
@@ -61,7 +63,7 @@ fn spared(queue: &str) -> String {
 }
 
 /// The usual cause of a failure at this place, and its remedy.
-fn remedy(place: &Place) -> &'static str {
+fn remedy(place: &Place, ending: &Ending) -> &'static str {
     match (place.moment, is_delete(&place.operation)) {
         (Moment::After, true) => {
             "A deleted message never returns, so any work that was to follow the delete is lost. Delete a message only after \
@@ -75,9 +77,13 @@ fn remedy(place: &Place) -> &'static str {
             "A message that is not deleted returns, and finds its work half done. Record it as handled in the transaction \
              that commits its effects, and not before."
         }
+        (Moment::Before, false) if ending.held.is_empty() && !ending.deleted.is_empty() => {
+            "The message was not sent, and the one that caused it never returns. Send first, and delete afterwards."
+        }
         (Moment::Before, false) => {
             "The message was not sent, and nobody sends it if the process had already committed its cause. Store the message \
-             in that transaction, and send it from there (a transactional outbox)."
+             in that transaction, and send it from there (a transactional outbox). If you have one, let the test wait for its next \
+             poll, with `zonemq wait --quiet`."
         }
         (Moment::After, false) => {
             "The message was sent, but the process never learned that, so it may send it again under a new id. Give the \

@@ -7,6 +7,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use zonemq_faults::chaos::{Behaviour, Calls, Rule};
 
 use crate::application::crash::Place;
+use crate::application::procfile::Procfile;
 use crate::failure::Failure;
 use crate::with::runner::{Faults, Run};
 
@@ -85,7 +86,8 @@ impl ChaosArgs {
         self.chaos.is_some()
     }
 
-    pub(in crate::with) fn selection(&self, has_procfile: bool) -> Result<Option<Selection>, Failure> {
+    pub(in crate::with) fn selection(&self, procfile: Option<&Procfile>) -> Result<Option<Selection>, Failure> {
+        let has_procfile = procfile.is_some();
         let Some(named) = &self.chaos else {
             return Ok(None);
         };
@@ -103,7 +105,15 @@ impl ChaosArgs {
             ([Choice::Behaviour(behaviour)], None) => Some(Faults::Behaviour(Rule::everywhere(*behaviour))),
             ([Choice::Behaviour(Behaviour::LostResponse)], Some("sends")) => Some(lost_responses(Calls::Sends)),
             ([Choice::Behaviour(Behaviour::LostResponse)], Some("deletes")) => Some(lost_responses(Calls::Deletes)),
-            ([Choice::Crash], Some(text)) if let Ok(place) = text.parse::<Place>() => Some(Faults::Crash(place)),
+            ([Choice::Crash], Some(text)) if let Ok(place) = text.parse::<Place>() => {
+                if !procfile.is_some_and(|it| it.has_process(&place.process)) {
+                    return Err(Failure::Usage(format!(
+                        "--at names {:?}, which is no process of the Procfile",
+                        place.process
+                    )));
+                }
+                Some(Faults::Crash(place))
+            }
             (_, None) => None,
             (_, Some(_)) => {
                 return Err(Failure::usage(

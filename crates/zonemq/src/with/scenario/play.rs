@@ -22,6 +22,7 @@ use crate::lab::run::fault_driver::FaultDriver;
 use crate::lab::run::messages;
 use crate::lab::run::observer::{Observations, Observer};
 use crate::lab::run::test_cluster::TestCluster;
+use crate::local::copies;
 use crate::terminal::stop_signal::StopSignal;
 
 /// The capacity of the channel for requests that are not in the ledger yet.
@@ -102,7 +103,8 @@ impl<'p> Play<'p> {
             found = leftovers::of(self.test_cluster, clock) => found.map_err(|it| it.to_string()),
             () = stop.received() => Err("the command was interrupted".to_owned()),
         };
-        let summary = Summary { faults: &self.faults, ledger: &ledger, leftovers };
+        let interruptions = copies::published(&self.test_cluster.folder).iter().map(|it| it.interruptions).sum();
+        let summary = Summary { faults: &self.faults, ledger: &ledger, interruptions, leftovers };
         let lines = summary.lines();
         let mut timeline = None;
         if let Some((watched, requests)) = self.watched.zip(requests) {

@@ -18,6 +18,8 @@ const MAX_NAMED: usize = 20;
 pub(super) struct Summary<'a> {
     pub(super) faults: &'a FaultDriver<'a>,
     pub(super) ledger: &'a Ledger,
+    /// How often the faults have killed or paused a copy during its work.
+    pub(super) interruptions: usize,
     /// The queues at the end, or why they are unknown.
     pub(super) leftovers: Result<Vec<QueueCount>, String>,
 }
@@ -62,6 +64,9 @@ impl Summary<'_> {
         if let count @ 1.. = ledger.abandoned_receives {
             lines.push(format!("  Receives on which the command hung up, as it timed out or stopped: {count}"));
         }
+        if let count @ 1.. = self.interruptions {
+            lines.push(format!("Processes that a fault killed or paused during their work: {count}."));
+        }
         lines.extend(
             ledger
                 .service_calls
@@ -75,7 +80,7 @@ impl Summary<'_> {
             ledger.stored_twice()
         ));
         lines.push(format!("Left behind: {}.", self.left_behind()));
-        lines.push(self.conclusion(self.affected_requests(executed)).to_owned());
+        lines.push(self.conclusion().to_owned());
         lines
     }
 
@@ -84,17 +89,21 @@ impl Summary<'_> {
         let missed = self.faults.not_reached();
         if self.ledger.is_empty() {
             Some("the command made no request".to_owned())
-        } else if self.faults.scenario.has_faults() && self.affected_requests(&self.faults.executed) == 0 {
+        } else if self.has_missed_all_faults() {
             Some("no request met a fault".to_owned())
         } else {
             (missed > 0).then(|| format!("the command ended before {missed} of the faults"))
         }
     }
 
-    fn conclusion(&self, affected: usize) -> &'static str {
+    fn has_missed_all_faults(&self) -> bool {
+        self.faults.scenario.has_faults() && self.interruptions + self.affected_requests(&self.faults.executed) == 0
+    }
+
+    fn conclusion(&self) -> &'static str {
         let ledger = self.ledger;
         let fates = || ledger.failures.keys().map(|name| ledger.fates(name));
-        if affected == 0 && self.faults.scenario.has_faults() {
+        if self.has_missed_all_faults() {
             "Nothing was tested: no request met a fault. Let the command work for longer."
         } else if fates().any(|it| it.given_up > 0) {
             "The command gave up on requests that failed: let it retry after status 503."
