@@ -41,17 +41,14 @@ fn end_of(segment: &[u8]) -> usize {
     (words.rposition(|word| word == TRAILER).unwrap() + 1) * TRAILER.len()
 }
 
-/// The positions in the two end marks beside this segment.
-fn marked_ends(segment: &Path) -> Vec<usize> {
-    let end_in = |mark: &PathBuf| usize::from_le_bytes(fs::read(mark).unwrap()[52..60].try_into().unwrap());
-    files(segment.parent().unwrap(), "end-mark").iter().map(end_in).collect()
-}
-
-/// Waits until the end mark covers all that was written to this segment.
+/// Waits until the end mark covers all that was written to this segment, and no write has a copy.
 async fn until_marked(segment: &Path) {
     until("the end is marked", async || {
+        let marks = files(segment.parent().unwrap(), "end-mark").into_iter().map(|it| fs::read(it).unwrap());
+        let marks: Vec<Vec<u8>> = marks.collect();
         let end = end_of(&fs::read(segment).unwrap());
-        marked_ends(segment).contains(&end)
+        let has_copy = |mark: &Vec<u8>| mark.windows(TRAILER.len()).any(|it| it == TRAILER);
+        marks.iter().any(|mark| mark[52..60] == end.to_le_bytes()) && !marks.iter().any(has_copy)
     })
     .await;
 }
@@ -101,9 +98,12 @@ async fn assert_drained(queue: &Queue, count: u64) {
     assert_eq!(received.len() as u64, count);
 }
 
+fn status(cluster: &TestCluster) -> String {
+    String::from_utf8(cluster.zonemq(&["status", "--json"]).stdout).unwrap()
+}
+
 async fn until_status_says(cluster: &TestCluster, words: &str) {
-    let diagnosis = async || String::from_utf8(cluster.zonemq(&["status", "--json"]).stdout).unwrap();
-    until_seen(words, diagnosis, |status| status.contains(words)).await;
+    until_seen(words, async || status(cluster), |status| status.contains(words)).await;
 }
 
 async fn until_available(cluster: &TestCluster) {
@@ -160,18 +160,21 @@ async fn a_damaged_disk_loses_nothing_of_any_queue_group() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn by_default_the_end_mark_covers_a_message_before_it_is_acknowledged() {
+async fn by_default_a_disk_that_drops_its_last_write_loses_no_message() {
     let cluster = TestCluster::start();
     let queue = cluster.create_queue(1, "orders").await;
     // Each majority now includes n2.
     cluster.terminate(3).await;
     let segment = newest_segment(&cluster, 2);
-    for _ in 0..10 {
-        let before = end_of(&fs::read(&segment).unwrap());
-        send(&queue, 1).await;
-        let marked = marked_ends(&segment);
-        assert!(marked.iter().any(|end| *end > before + 1_000), "the message follows {before}, but {marked:?}");
-    }
+    send(&queue, 10).await;
+    cluster.fault_nodes("kill", &[2, 1]);
+    apply(Damage::LastWriteDropped, &segment, 0);
+    // n2 and n3 elect a leader only if n2 has all its entries again. Otherwise they wait for n1.
+    cluster.fault_nodes("restart", &[3, 2]);
+    let is_decided = |status: &String| status.contains("n2 lacks data") || status.contains(r#""role": "leader""#);
+    until_seen("n2 and n3 decide", async || status(&cluster), is_decided).await;
+    cluster.fault("restart", "n1");
+    assert_drained(&queue, 10).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

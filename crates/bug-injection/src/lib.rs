@@ -61,6 +61,8 @@ bugs! {
     DamageCutOff = "damage-cut-off",
     /// Writes that are missing at the end of the log are taken for a torn write, however many they are.
     LostEndUnnoticed = "lost-end-unnoticed",
+    /// The end mark carries no copy of the write that is synced beside it, so a loss of that write looks like a torn one.
+    LastWriteNotCopied = "last-write-not-copied",
     /// Sends are accepted whatever memory the messages take.
     MemoryNotLimited = "memory-not-limited",
     /// Sends wait for the log however long that takes: they time out, and some are stored anyway.

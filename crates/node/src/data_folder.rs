@@ -19,6 +19,8 @@ pub struct Stored {
     pub log_bytes: u64,
     /// Damaged writes in the log. The `problems` of each group describe the data that they have cost.
     pub damage: Vec<DamagedWrite>,
+    /// Damaged writes that the node restores from their copies when it starts.
+    pub restorable: Vec<DamagedWrite>,
     /// Whether the log may have lost more data than the groups' `problems` describe.
     pub has_unknown_loss: bool,
     /// Whether the log has a readable end mark. Without one, a lost end can look like a torn write.
@@ -47,6 +49,7 @@ impl Stored {
             segments: log.segments,
             log_bytes: log.bytes,
             damage: log.recovered.damage,
+            restorable: log.recovered.restored,
             has_unknown_loss: log.recovered.has_unknown_loss,
             has_end_mark: log.recovered.has_end_mark,
         })

@@ -11,10 +11,13 @@
 //!        | groups, each: id, vote, note, purge, terms of its entries | unknown losses | known damage
 //! ```
 //!
+//! A [copy](copy) of the next write can follow the content.
+//!
 //! A mark says nothing about later writes. So an old mark stays true, whatever has been appended or truncated since.
 //!
 //! The [glossary](crate#glossary) explains *end mark*, *note*, *purge*, *seed* and *unknown loss*.
 
+pub(crate) mod copy;
 pub(crate) mod files;
 pub(crate) mod marker;
 
@@ -26,6 +29,7 @@ use crate::entry_ids::{EntryId, EntryIds, TermRun};
 use crate::fields::{put_count, put_list, put_u32, put_u64, take_list, take_u32, take_u64};
 use crate::record::{GroupId, Record, Stored};
 use crate::segment::{SegmentHeader, SegmentId};
+use crate::write_batch::checksum_at;
 
 const MAGIC: &[u8; 8] = b"ZONEMQEM";
 const VERSION: u32 = 1;
@@ -100,12 +104,19 @@ impl MarkedGroup {
 
 impl EndMark {
     /// Adds the effect of a durable record.
-    pub(crate) fn apply(&mut self, stored: &Stored) {
+    fn apply(&mut self, stored: &Stored) {
         match stored {
             Stored::Opening { segments, .. } => self.segments.clone_from(segments),
             Stored::Retired { segments } => self.segments.retain(|id| !segments.contains(id)),
             Stored::Record(record) => self.groups.entry(record.group()).or_default().apply(record),
         }
+    }
+
+    /// Moves the mark past the encoded batch at its end, which has these records.
+    pub(crate) fn advance<'s>(&mut self, batch: &[u8], records: impl Iterator<Item = &'s Stored>) {
+        self.end += batch.len() as u64;
+        self.last_write = checksum_at(batch, 0);
+        records.for_each(|record| self.apply(record));
     }
 
     /// Encodes the mark. Of two marks, the one with the higher sequence number counts.
@@ -130,13 +141,14 @@ impl EndMark {
         bytes
     }
 
-    /// Decodes the mark at the start of a file, and its sequence number. Returns `None` if the bytes are invalid.
-    fn decode(bytes: &[u8]) -> Option<(u64, EndMark)> {
+    /// Decodes the mark at the start of a file: its sequence number, the mark, and the bytes after it. Returns `None` if the
+    /// bytes are invalid.
+    fn decode(bytes: &[u8]) -> Option<(u64, EndMark, &[u8])> {
         let rest = &mut bytes.strip_prefix(MAGIC)?;
         let version = take_u32(rest)?;
         let length = take_u32(rest)?;
         let checksum = take_u32(rest)?;
-        let content = &mut rest.get(..length as usize)?;
+        let content = &mut rest.split_off(..length as usize)?;
         if version != VERSION || checksum != crc32c::crc32c(content) {
             return None;
         }
@@ -150,7 +162,7 @@ impl EndMark {
             unknown_losses: take_list(content, take_segment)?,
             known_damage: take_list(content, |from| Some((SegmentId(take_u64(from)?), take_u64(from)?)))?,
         };
-        Some((sequence, mark))
+        Some((sequence, mark, rest))
     }
 }
 
@@ -269,6 +281,6 @@ mod tests {
         let golden = [&b"ZONEMQEM\x01\0\0\0\xae\0\0\0"[..], &checksum, &content].concat();
         assert_eq!(mark.encode(6), golden);
         let file = [&golden[..], b"the rest of a longer mark"].concat();
-        assert_eq!(EndMark::decode(&file), Some((6, mark)));
+        assert_eq!(EndMark::decode(&file), Some((6, mark, &b"the rest of a longer mark"[..])));
     }
 }

@@ -26,6 +26,7 @@
 //! | summary | A file beside a sealed segment with the offsets of its entries. |
 //! | seed | The initial value of the checksums in a segment, derived from its id and its random *salt*. |
 //! | end mark | A separate file that records how far the log was durable, and each group's state there. Also *mark*. |
+//! | copy | The bytes of a small batch behind the end mark, which is synced at the same time as the segment. |
 //! | unknown loss | Durable writes are lost, and neither the end mark nor the rest of the log shows what they contained. |
 
 mod damage;

@@ -56,13 +56,10 @@ impl<W: World> OfflineLog<W> {
         let current = position.current.iter().map(|current| current.length);
         let lengths: Vec<u64> = sealed.chain(current).collect();
         let disk = world.disk();
-        let entry_index = position.entry_index;
-        Ok(OfflineLog {
-            recovered,
-            segments: lengths.len(),
-            bytes: lengths.iter().sum(),
-            shared: SharedIndex::new(disk, options.directory, entry_index, OPEN_SEGMENTS),
-        })
+        let shared = SharedIndex::new(disk, options.directory, position.entry_index, OPEN_SEGMENTS);
+        // Only this handle on the file knows the copies that a node would write back.
+        position.current.inspect(|current| shared.set_current_file(current));
+        Ok(OfflineLog { recovered, segments: lengths.len(), bytes: lengths.iter().sum(), shared })
     }
 
     /// Reads entries of a group in the range `from..until`, like [`Wal::read_entries`](crate::Wal::read_entries).

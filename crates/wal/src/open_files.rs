@@ -10,9 +10,13 @@
 //! The [glossary](crate#glossary) explains *seed*.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use zonemq_world::DiskFile;
+
+use crate::end_mark::copy::BatchCopy;
 use crate::record::Seed;
 use crate::segment::SegmentId;
 
@@ -20,6 +24,24 @@ use crate::segment::SegmentId;
 pub(crate) struct Readable<F> {
     pub(crate) file: F,
     pub(crate) seed: Seed,
+    /// The batches that the file lacks, and that a read-only recovery has not written back.
+    pub(crate) copies: Vec<BatchCopy>,
+}
+
+impl<F> Readable<F> {
+    pub(crate) fn new(file: F, seed: Seed) -> Self {
+        Readable { file, seed, copies: Vec::new() }
+    }
+}
+
+impl<F: DiskFile> Readable<F> {
+    pub(crate) async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = self.file.read_at(offset, length).await?;
+        for copy in &self.copies {
+            copy.overlay(usize::try_from(offset).unwrap_or(usize::MAX - length), &mut bytes);
+        }
+        Ok(bytes)
+    }
 }
 
 struct Open<F> {
@@ -117,9 +139,7 @@ mod tests {
     use super::*;
 
     fn file() -> Readable<()> {
-        let file = ();
-        let seed = Seed(0);
-        Readable { file, seed }
+        Readable::new((), Seed(0))
     }
 
     fn open(files: &OpenFiles<()>) -> Vec<u64> {

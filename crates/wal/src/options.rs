@@ -26,8 +26,8 @@ pub struct Options {
 pub enum Marking {
     /// Within 100 ms after each write, if a sync takes less than 50 ms and the disk has room for the mark.
     Background,
-    /// Before each write is acknowledged, which takes a second sync. If the disk has no room for the mark, the write is
-    /// acknowledged without it.
+    /// Before each write is acknowledged. A small write is copied behind the mark, and both files are synced at once. A large
+    /// one waits for a second sync. If the disk has no room for the mark, the write is acknowledged without it.
     EachWrite,
 }
 

@@ -135,7 +135,7 @@ fn damaged(location: RecordLocation, reason: &(impl ToString + ?Sized)) -> ReadE
 
 async fn read_header<F: DiskFile>(segment: &Readable<F>, location: RecordLocation) -> Result<Header, ReadError> {
     let bytes =
-        segment.file.read_at(location.offset.into(), HEADER_BYTES).await.map_err(|error| damaged(location, &error))?;
+        segment.read_at(location.offset.into(), HEADER_BYTES).await.map_err(|error| damaged(location, &error))?;
     Header::at(&bytes, 0, segment.seed).ok_or_else(|| damaged(location, "the header is damaged"))
 }
 
@@ -145,7 +145,7 @@ async fn read_record<F: DiskFile>(
 ) -> Result<(Header, Bytes), ReadError> {
     let header = read_header(segment, location).await?;
     let start = payload_start(location);
-    let payload = segment.file.read_at(start, header.payload_bytes).await.map_err(|error| damaged(location, &error))?;
+    let payload = segment.read_at(start, header.payload_bytes).await.map_err(|error| damaged(location, &error))?;
     if header.matches_checksum(&payload, segment.seed) {
         Ok((header, payload.into()))
     } else {
@@ -235,7 +235,7 @@ async fn read_found<F: DiskFile>(
         let start = found[0].start;
         let start = start.ok_or(ReadError::NotHere(found[0].part.index))?;
         let lengths = found.iter().map(|found| found.part.length as usize);
-        let read = segment.file.read_at(start, lengths.sum()).await;
+        let read = segment.read_at(start, lengths.sum()).await;
         read.map(Bytes::from).map_err(|error| damaged(location, &error))
     };
     match read(found).await {
@@ -299,7 +299,7 @@ async fn read_retained_table<F: DiskFile>(
     let header = read_header(segment, location).await?;
     let payload = payload_start(location);
     let read = |length: usize| async move {
-        segment.file.read_at(payload, length.min(header.payload_bytes)).await.map_err(|error| damaged(location, &error))
+        segment.read_at(payload, length.min(header.payload_bytes)).await.map_err(|error| damaged(location, &error))
     };
     let count = read(4).await?;
     let count = count.first_chunk().map_or(0, |count| u32::from_le_bytes(*count)) as usize;

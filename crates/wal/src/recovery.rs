@@ -1,6 +1,7 @@
 //! Recovery: opens a log, replays the entries that are not purged, and prepares the last segment for new records.
 //!
-//! Segments are replayed in order. An unreadable batch at the very end, after the end mark, may be a torn write, which
+//! Segments are replayed in order. The last one first gets the batches that it lacks from the copies behind the end marks
+//! (`recovery/write_back.rs`). An unreadable batch at the very end, after the end mark, may be a torn write, which
 //! `write_batch.rs` decides. A torn write is overwritten with zeros. Any other unreadable batch is damage, and stays in
 //! place: `recovery/losses.rs` decides which records are lost. No durable record is removed from a segment that is
 //! still needed, so a crash during recovery loses nothing.
@@ -13,6 +14,7 @@
 
 mod losses;
 mod segment_files;
+mod write_back;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -24,8 +26,10 @@ use bytes::Bytes;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Disk, DiskFile, World};
 
-use crate::damage::DamageKind;
-use crate::end_mark::{MarkedSegment, files};
+use crate::damage::{DamageKind, DamagedWrite};
+use crate::end_mark::MarkedSegment;
+use crate::end_mark::copy::BatchCopy;
+use crate::end_mark::files::{self, FileState, Loaded};
 use crate::entry_index::EntryIndex;
 use crate::error::{DiskError, OpenError};
 use crate::open_files::Readable;
@@ -38,6 +42,7 @@ use crate::summary::Summary;
 use crate::write_batch::{self, Tail};
 use losses::Losses;
 use segment_files::{SegmentFiles, SegmentStart};
+use write_back::WriteBack;
 
 /// Whether recovery may change files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,8 +65,7 @@ pub(crate) struct Position<F> {
     pub(crate) entry_index: EntryIndex,
     /// Encoded summaries for the undamaged full segments that lacked one. The writer stores them.
     pub(crate) summaries: Vec<(SegmentId, Vec<u8>)>,
-    /// The sequence number of the latest end mark; 0 if there is none.
-    pub(crate) mark_sequence: u64,
+    pub(crate) mark_files: FileState,
     /// The checksum of the last batch. This and the following fields are for the next [mark](crate::end_mark::EndMark).
     pub(crate) last_write: u32,
     pub(crate) unknown_losses: Vec<MarkedSegment>,
@@ -82,7 +86,7 @@ pub(crate) async fn recover<W: World>(
     let files = SegmentFiles { disk, directory, access };
     let ids = files.list().await;
     let ids = ids.map_err(|source| DiskError::new(directory, source))?;
-    let (mark_sequence, mark) = files::load(disk, directory).await?.unzip();
+    let Loaded { state: mark_files, mark, copies } = files::load(disk, directory).await?;
     let mut recovery = Recovery {
         world,
         files,
@@ -95,11 +99,12 @@ pub(crate) async fn recover<W: World>(
             previous_end: 0,
             entry_index: EntryIndex::default(),
             summaries: Vec::new(),
-            mark_sequence: mark_sequence.unwrap_or(0),
+            mark_files,
             last_write: 0,
             unknown_losses: Vec::new(),
             known_damage: Vec::new(),
         },
+        copies,
         expected: BTreeSet::new(),
         without_summary: Vec::new(),
     };
@@ -144,6 +149,9 @@ fn log_damage(directory: &Path, recovered: &Recovered) {
             tracing::error!(%directory, %damage, "{DAMAGE_FOUND}");
         }
     }
+    for damage in &recovered.restored {
+        tracing::error!(%directory, %damage, "{DAMAGE_FOUND}, and was restored from its copy");
+    }
     if !recovered.has_end_mark && !recovered.groups.is_empty() {
         tracing::info!(%directory, "the log has no readable end mark: writing a new one");
     }
@@ -178,6 +186,8 @@ struct Recovery<'w, W: World> {
     recovered: Recovered,
     losses: Losses,
     position: Position<File<W>>,
+    /// The copies behind the end marks.
+    copies: Vec<BatchCopy>,
     /// The segments that must exist: those in the latest opening or mark, except for those that were retired since.
     expected: BTreeSet<SegmentId>,
     without_summary: Vec<SegmentHeader>,
@@ -281,8 +291,8 @@ impl<W: World> Recovery<'_, W> {
     async fn replay_last(&mut self, segment: &SegmentStart, usual_length: u64) -> Result<(), OpenError> {
         let id = segment.id();
         let header = segment.header;
+        let (bytes, copies) = self.read_with_copies(segment).await?;
         let marked = self.losses.marked_end(header).unwrap_or(0);
-        let bytes = self.files.read(segment).await?;
         let contents = segment::read(&header, &bytes, Tail::MayBeTorn { marked });
         let (start, end) = (contents.last_write_start, contents.end);
         let marked_length = self.losses.marked_length(header);
@@ -305,13 +315,34 @@ impl<W: World> Recovery<'_, W> {
         if self.files.access == Access::ReadWrite {
             let last_write = LastWrite { start: start as u64, bytes: bytes.get(start..end).unwrap_or_default() };
             let unused = if is_truncated { 0..0 } else { end as u64..length };
-            let durable = self.make_durable(&file, &last_write, unused).await;
+            let durable = self.make_durable(&file, &copies, &last_write, unused).await;
             durable.map_err(self.files.error(id))?;
         }
-        let seed = header.seed();
-        self.position.current =
-            Some(Current { header, length, file: Arc::new(Readable { file, seed }), end: end as u64 });
+        let copies = if self.files.access == Access::ReadOnly { copies } else { Vec::new() };
+        let file = Arc::new(Readable { file, seed: header.seed(), copies });
+        self.position.current = Some(Current { header, length, file, end: end as u64 });
         Ok(())
+    }
+
+    /// Reads the last segment as it is with the copies that it lacks, and also returns those.
+    async fn read_with_copies(&mut self, segment: &SegmentStart) -> Result<(Bytes, Vec<BatchCopy>), DiskError> {
+        let bytes = self.files.read(segment).await?;
+        let Some(mark) = self.losses.mark().filter(|it| it.segment.header == segment.header) else {
+            return Ok((bytes, Vec::new()));
+        };
+        let marked = usize::try_from(mark.end).unwrap_or(usize::MAX);
+        if let Some(copy) = self.copies.last().filter(|it| it.start == marked && it.end() > bytes.len()) {
+            write_back::advance_mark(mark, copy);
+        }
+        let needed = write_back::needed(&self.copies, segment.header, &bytes, marked);
+        let mut bytes = Vec::from(bytes);
+        for WriteBack { copy, is_damage } in &needed {
+            copy.overlay(0, &mut bytes);
+            let (segment, offset) = (segment.id(), copy.start as u64);
+            let damage = DamagedWrite { segment, offset, kind: DamageKind::Unreadable, is_known: false };
+            self.recovered.restored.extend(is_damage.then_some(damage));
+        }
+        Ok((bytes.into(), needed.into_iter().map(|it| it.copy).collect()))
     }
 
     /// Reports the damage of a segment whose file should have `length` bytes, and replays its writes.
@@ -359,10 +390,19 @@ impl<W: World> Recovery<'_, W> {
         }
     }
 
-    /// Makes the recovered data durable, and fills the range `unused` with zeros, so that nothing of a torn write can
+    /// Writes the copies back, makes the recovered data durable, and fills the range `unused` with zeros, so that nothing of a torn write can
     /// be taken for a part of a later one. The last batch is written again, because a sync alone does nothing after a
     /// failed sync. The directory is synced as well, since that may have failed for a new segment.
-    async fn make_durable(&self, file: &File<W>, last_write: &LastWrite<'_>, unused: Range<u64>) -> io::Result<()> {
+    async fn make_durable(
+        &self,
+        file: &File<W>,
+        copies: &[BatchCopy],
+        last_write: &LastWrite<'_>,
+        unused: Range<u64>,
+    ) -> io::Result<()> {
+        for copy in copies {
+            file.write_at(copy.start as u64, &copy.bytes).await?;
+        }
         if !last_write.bytes.is_empty() {
             file.write_at(last_write.start, last_write.bytes).await?;
         }

@@ -25,6 +25,8 @@ pub struct Recovered {
     /// Places that were durable and are damaged now. Unless the loss is unknown, live data in them is either reported
     /// in [`RecoveredGroup::lost`], or belongs to purged entries.
     pub damage: Vec<DamagedWrite>,
+    /// Durable writes that were damaged, and that the copies behind the end marks replace. Nothing of them is lost.
+    pub restored: Vec<DamagedWrite>,
     /// Whether writes may be lost that no end mark has covered. Any group may then lack entries and votes.
     pub has_unknown_loss: bool,
     /// Whether an end mark could be read. Releases before 0.4.0 write none.

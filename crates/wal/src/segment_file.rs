@@ -55,7 +55,7 @@ impl<F> From<Prepared<F>> for Current<F> {
     fn from(prepared: Prepared<F>) -> Self {
         Current {
             length: prepared.length,
-            file: Arc::new(Readable { file: prepared.file, seed: prepared.header.seed() }),
+            file: Arc::new(Readable::new(prepared.file, prepared.header.seed())),
             header: prepared.header,
             end: prepared.end,
         }

@@ -76,7 +76,7 @@ impl<D: Disk> SharedIndex<D> {
         let mut index = self.index_mut();
         // The segment may have been removed since the lookup.
         let seed = index.entry_index.seed(id)?;
-        Some(opened.map(|file| index.files.add(id, Readable { file, seed })))
+        Some(opened.map(|file| index.files.add(id, Readable::new(file, seed))))
     }
 
     /// Returns the path of the current segment if the file is no longer there: the data directory was removed or

@@ -139,7 +139,7 @@ impl Batch {
             writer.clear_unknown_loss().await?;
         }
         if self.close.is_some() {
-            writer.mark_if_space().await?;
+            writer.mark_for_close().await?;
         }
         Ok(())
     }

@@ -14,9 +14,9 @@ use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Clock, Disk, DiskFile, World, copy_file, is_lack_of_space, link_or_copy};
 
-use crate::end_mark::files::MarkFiles;
+use crate::end_mark::files::{FileState, MarkFiles};
 use crate::end_mark::marker::Marker;
-use crate::end_mark::{EndMark, MarkedSegment};
+use crate::end_mark::{EndMark, MarkedSegment, copy};
 use crate::error::{DiskError, OpenError, WalFailed};
 use crate::live_data::{LiveData, is_garbage};
 use crate::options::{Marking, Options};
@@ -58,8 +58,10 @@ pub(crate) struct Writer<W: World> {
     damaged: Option<SegmentId>,
     /// The groups that have lost entries, and have not appended or truncated since. Damaged segments are kept for them.
     unrepaired: BTreeSet<GroupId>,
-    marker: Marker,
+    marker: Marker<W::Disk>,
     marking: Marking,
+    /// Whether the last batch has a durable copy in place of a mark.
+    is_last_copied: bool,
     shared: Arc<SharedIndex<W::Disk>>,
 }
 
@@ -117,8 +119,9 @@ impl<W: World> Writer<W> {
             known_damage: position.known_damage,
         };
         let mut writer = Writer {
-            marker: Marker::start(world.disk(), &directory, marking, position.mark_sequence, mark)?,
+            marker: Marker::start(world.disk(), &directory, marking, position.mark_files, mark)?,
             marking,
+            is_last_copied: false,
             world,
             directory,
             stats,
@@ -154,12 +157,12 @@ impl<W: World> Writer<W> {
             self.begin_segment(first_new, &[]).await?;
         } else if self.current.end == RECORDS_START {
             let opening = self.opening(self.current.id(), previous_end);
-            self.write_in_current_segment(&opening).await?;
+            self.write_in_current_segment(&opening, false).await?;
         } else if recovered.damage.iter().any(|damage| !damage.is_known)
             || recovered.groups.values().any(|log| log.is_vote_restored)
         {
             // The end mark may have the only copy of some votes, notes and purges, so they are written again.
-            self.write(&self.votes_notes_and_purges()).await?;
+            self.write(&self.votes_notes_and_purges(), false).await?;
         }
         self.mark_if_space().await
     }
@@ -172,8 +175,9 @@ impl<W: World> Writer<W> {
         live: Vec<(GroupId, LiveData)>,
     ) -> Result<(), DiskError> {
         if !records.is_empty() {
-            self.write(records).await?;
-            if self.marking == Marking::EachWrite {
+            let is_protected = self.marking == Marking::EachWrite;
+            self.write(records, is_protected).await?;
+            if is_protected && !self.is_last_copied {
                 self.mark_if_space().await?;
             }
         }
@@ -184,13 +188,14 @@ impl<W: World> Writer<W> {
         Ok(())
     }
 
-    /// Makes the end mark durable. A disk that is too full for that is no error: the previous mark is still true, and
-    /// the log must be able to free space.
-    pub(crate) async fn mark_if_space(&mut self) -> Result<(), DiskError> {
-        match self.marker.flush().await {
-            Err(error) if is_lack_of_space(&error.source) => Ok(()),
-            flushed => flushed,
-        }
+    /// Makes the end mark durable.
+    async fn mark_if_space(&self) -> Result<(), DiskError> {
+        unless_full(self.marker.flush().await)
+    }
+
+    /// Makes the end mark durable before the log is closed, and leaves no copy of a batch behind.
+    pub(crate) async fn mark_for_close(&self) -> Result<(), DiskError> {
+        unless_full(self.marker.flush_and_erase().await)
     }
 
     /// Resolves if the end mark cannot be written any more.
@@ -220,7 +225,7 @@ impl<W: World> Writer<W> {
         };
         copied.await.map_err(|source| DiskError::new(&copy, source))?;
         let mark = self.marker.read(Clone::clone);
-        MarkFiles::new(disk, &copy, 0).write(&mark).await
+        MarkFiles::new(disk, &copy, Marking::Background, FileState::default()).write(&mark).await
     }
 
     /// Publishes the failure of the log.
@@ -234,17 +239,22 @@ impl<W: World> Writer<W> {
         self.preallocator.close().await;
     }
 
-    /// Writes records durably, in a new segment if they do not fit.
-    async fn write(&mut self, stored: &[Stored]) -> Result<(), DiskError> {
+    /// Writes records durably, in a new segment if they do not fit. If it `may_copy` them, they get a copy
+    /// behind the end mark.
+    async fn write(&mut self, stored: &[Stored], may_copy: bool) -> Result<(), DiskError> {
         if self.current.end + encoded_bytes(stored, self.current.end) > self.current.length {
             self.begin_segment(self.current.id().next(), stored).await?;
         }
-        self.write_in_current_segment(stored).await
+        self.write_in_current_segment(stored, may_copy).await
     }
 
     /// Continues in a new segment with room for these records.
     async fn begin_segment(&mut self, id: SegmentId, stored: &[Stored]) -> Result<(), DiskError> {
         debug_assert!(id > self.current.id(), "segment ids only grow");
+        // Recovery writes copies back only into the newest segment.
+        if self.is_last_copied {
+            self.mark_if_space().await?;
+        }
         let opening = self.opening(id, self.current.end);
         let opening_end = RECORDS_START + encoded_bytes(&opening, RECORDS_START);
         let needed_bytes = opening_end + encoded_bytes(stored, opening_end) - RECORDS_START;
@@ -257,7 +267,7 @@ impl<W: World> Writer<W> {
         }
         self.sealed.push(full.seal());
         self.uncache_old();
-        self.write_in_current_segment(&opening).await?;
+        self.write_in_current_segment(&opening, false).await?;
         // Without a new end mark, recovery could not notice if the file of this segment vanished.
         self.mark_if_space().await
     }
@@ -302,8 +312,9 @@ impl<W: World> Writer<W> {
         })
     }
 
-    /// Writes a batch with one write and one fdatasync.
-    async fn write_in_current_segment(&mut self, stored: &[Stored]) -> Result<(), DiskError> {
+    /// Writes a batch with one write and one fdatasync. If it `may_copy` the batch, and that is small, the
+    /// end mark is written with a copy at the same time.
+    async fn write_in_current_segment(&mut self, stored: &[Stored], may_copy: bool) -> Result<(), DiskError> {
         let start = self.current.end;
         let seed = self.current.header.seed();
         let last_entries = write_batch::last_entries_of(records_of(stored));
@@ -313,6 +324,8 @@ impl<W: World> Writer<W> {
         let offsets = write_batch::encode(stored, &last_entries, seed, at, &mut bytes);
         let end = start + bytes.len() as u64;
         assert!(end <= self.current.length, "a batch fits into its segment");
+        let copying =
+            if may_copy && bytes.len() <= copy::MAX_BYTES { Some(self.marker.begin_copy(&bytes).await) } else { None };
         let sync_time = loop {
             match self.make_durable(&bytes).await {
                 Err(error) if is_lack_of_space(&error) => self.continue_in_copy(&error).await?,
@@ -324,6 +337,10 @@ impl<W: World> Writer<W> {
                 }
             }
         };
+        self.is_last_copied = match copying {
+            Some(copying) => self.marker.end_copy(copying).await?,
+            None => false,
+        };
         self.stats.count_write(bytes.len(), sync_time);
         self.writes += 1;
         self.current.end = end;
@@ -333,11 +350,8 @@ impl<W: World> Writer<W> {
                 "a batch begins at the marked end"
             );
             mark.segment = marked_segment(&self.current);
-            mark.end = end;
-            mark.last_write = write_batch::checksum_at(&bytes, 0);
-            for record in stored {
-                mark.apply(record);
-            }
+            mark.end = start;
+            mark.advance(&bytes, stored.iter());
         });
         if bytes.capacity() <= MAX_KEPT_BUFFER_BYTES {
             bytes.clear();
@@ -416,7 +430,7 @@ impl<W: World> Writer<W> {
             return Ok(());
         }
         let retired = Stored::Retired { segments: segments.clone() };
-        self.write(&[retired]).await?;
+        self.write(&[retired], false).await?;
         self.mark_if_space().await?;
         self.sealed.retain(|segment| !segments.contains(&segment.id));
         self.shared.remove_segments(&segments);
@@ -424,6 +438,14 @@ impl<W: World> Writer<W> {
             self.preallocator.remove(id);
         }
         Ok(())
+    }
+}
+
+/// A disk that is too full for the end mark is no error: the previous mark is still true, and the log must be able to free space.
+fn unless_full(marked: Result<(), DiskError>) -> Result<(), DiskError> {
+    match marked {
+        Err(error) if is_lack_of_space(&error.source) => Ok(()),
+        marked => marked,
     }
 }
 

@@ -165,7 +165,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SyncSkipped => "power-loss-of-all",
         Bug::SyncErrorIgnored | Bug::DirectorySyncSkipped => "failing-disks",
         Bug::DamageCutOff => "bit-rot",
-        Bug::LostEndUnnoticed => "disk-damaged",
+        Bug::LostEndUnnoticed | Bug::LastWriteNotCopied => "disk-damaged",
         Bug::MemoryNotLimited => "memory-fills",
         Bug::OverloadNotRefused => "overload",
         Bug::WindowTakenForCapacity => "groups bursts",

@@ -60,6 +60,11 @@ impl Losses {
         }
     }
 
+    /// The end mark, as long as the replay has not reached it.
+    pub(super) fn mark(&mut self) -> Option<&mut EndMark> {
+        self.mark.as_mut()
+    }
+
     /// The header of the segment in which the marked position lies.
     pub(super) fn marked_header(&self) -> Option<SegmentHeader> {
         Some(self.mark.as_ref()?.segment.header)

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use zonemq_wal::{Record, Wal};
+use zonemq_wal::{Marking, Record, Wal};
 
 use crate::fake_world::{FakeDisk, FakeWorld};
 use crate::model::{Groups, held, without_empty};
@@ -23,9 +23,9 @@ async fn found(world: &FakeWorld, disk: FakeDisk) -> Groups {
 }
 
 /// The number of operations if nothing fails.
-async fn operations(steps: &[Step]) -> u64 {
+async fn operations(steps: &[Step], marking: Marking) -> u64 {
     let world = FakeWorld::new(9);
-    let (wal, _) = Wal::open(&world, options()).await.expect("a new log");
+    let (wal, _) = Wal::open_with(&world, options(), marking).await.expect("a new log");
     play(&wal, steps).await;
     wal.close().await;
     world.fake_disk().operations()
@@ -33,15 +33,20 @@ async fn operations(steps: &[Step]) -> u64 {
 
 #[test]
 fn any_disk_error_stops_the_log_without_losing_acknowledged_writes() {
+    fail_each_operation(Marking::Background);
+    fail_each_operation(Marking::EachWrite);
+}
+
+fn fail_each_operation(marking: Marking) {
     run(async {
         let steps = steps();
         let states = states(&steps);
-        let all = operations(&steps).await;
+        let all = operations(&steps, marking).await;
         let mut stopped = 0;
         for operation in 0..all {
             let world = FakeWorld::new(9);
             world.fake_disk().fail_operation_after(operation, ErrorKind::Other);
-            let acknowledged = match Wal::open(&world, options()).await {
+            let acknowledged = match Wal::open_with(&world, options(), marking).await {
                 Ok((wal, _)) => {
                     let acknowledged = play(&wal, &steps).await;
                     let failed = wal.failure().borrow().is_some();
@@ -70,12 +75,17 @@ fn any_disk_error_stops_the_log_without_losing_acknowledged_writes() {
 /// On some file systems, even overwriting the blocks of a file can fail for lack of space.
 #[test]
 fn writes_wait_for_disk_space_and_survive_power_loss() {
+    refuse_each_operation(Marking::Background);
+    refuse_each_operation(Marking::EachWrite);
+}
+
+fn refuse_each_operation(marking: Marking) {
     run(async {
         let steps = steps();
         let states = states(&steps);
         let mut went_on = 0;
         let mut copied = 0;
-        for operation in 0..operations(&steps).await {
+        for operation in 0..operations(&steps, marking).await {
             // The power either stays on, or fails during one of the following operations.
             for power in [None, Some(1 + operation % 14)] {
                 let world = FakeWorld::new(9);
@@ -84,7 +94,7 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
                 if let Some(later) = power {
                     disk.power_off_after(operation + later);
                 }
-                let acknowledged = match Wal::open(&world, options()).await {
+                let acknowledged = match Wal::open_with(&world, options(), marking).await {
                     Ok((wal, _)) => {
                         let acknowledged = play(&wal, &steps).await;
                         if power.is_none() && wal.failure().borrow().is_none() {

@@ -88,6 +88,7 @@ struct DiskState {
     operations: u64,
     /// If the disk is full: how long it takes until a new file is refused.
     refuses_new_files_after: Option<Duration>,
+    sync_time: Duration,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -186,6 +187,10 @@ impl FakeDisk {
         self.platter().refuses_new_files_after = Some(time);
     }
 
+    pub(crate) fn slow_syncs(&self, time: Duration) {
+        self.platter().sync_time = time;
+    }
+
     pub(crate) fn fail_syncs(&self) {
         self.platter().failing_syncs = true;
     }
@@ -239,16 +244,18 @@ impl FakeDisk {
         platter.names = platter.durable_names.clone();
     }
 
-    /// The unsynced ranges in segments.
-    pub(crate) fn pending(&self) -> Vec<std::ops::Range<usize>> {
+    /// The number of unsynced sectors in all files.
+    pub(crate) fn pending_sectors(&self) -> usize {
         let platter = self.platter();
-        let segments = platter.segments();
-        let pending = segments.iter().flat_map(|number| &platter.files[*number].pending);
-        pending.map(|(offset, written)| *offset..offset + written.len()).collect()
+        let pending = platter.files.iter().flat_map(|it| &it.pending);
+        pending.map(|(offset, written)| (offset + written.len()).div_ceil(SECTOR) - offset / SECTOR).sum()
     }
 
+    /// The number of unsynced bytes in segments.
     pub(crate) fn pending_bytes(&self) -> usize {
-        self.pending().iter().map(ExactSizeIterator::len).sum()
+        let platter = self.platter();
+        let segments = platter.segments();
+        segments.iter().flat_map(|number| &platter.files[*number].pending).map(|(_, written)| written.len()).sum()
     }
 
     /// Returns an independent copy.
@@ -265,6 +272,7 @@ impl FakeDisk {
             has_replaced_a_segment: false,
             operations: 0,
             refuses_new_files_after: None,
+            sync_time: Duration::ZERO,
         };
         FakeDisk { platter: Arc::new(Mutex::new(copy)), life: self.life }
     }
@@ -436,6 +444,10 @@ impl DiskFile for FakeFile {
     async fn sync_data(&self) -> io::Result<()> {
         // Other tasks run while a real disk works.
         tokio::task::yield_now().await;
+        let time = self.disk.platter().sync_time;
+        if !time.is_zero() {
+            tokio::time::sleep(time).await;
+        }
         let mut platter = self.disk.operate()?;
         let mut synced = FakeDisk::fails(&mut platter);
         if platter.failing_syncs {

@@ -1,6 +1,7 @@
 //! Cuts, zeroes, overwrites and removes the files of a log. A loss must never look like a torn write, and an end mark
 //! must never cause a false alarm.
 
+mod copies;
 mod without_marks;
 
 use std::assert_matches;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use zonemq_wal::{GroupId, Options, Record, Wal, WalFailed};
+use zonemq_wal::{GroupId, Marking, Options, Record, Wal, WalFailed};
 use zonemq_world::{Random, World};
 
 use crate::fake_world::FakeWorld;
@@ -161,11 +161,12 @@ async fn survive(seed: u64, lives: Vec<(u64, Vec<Step>)>) {
     let random = world.random().clone();
     let mut possible = vec![Groups::new()];
     for (power_off_after, steps) in lives {
-        let (wal, recovered) = match Wal::open(&world, options()).await {
+        let marking = if random.next_u64().is_multiple_of(3) { Marking::Background } else { Marking::EachWrite };
+        let (wal, recovered) = match Wal::open_with(&world, options(), marking).await {
             Ok(opened) => opened,
             Err(error) => panic!("what a crash leaves can be opened: {error}"),
         };
-        assert_eq!(recovered.damage, [], "a crash damages nothing");
+        assert!(recovered.damage.is_empty() && recovered.restored.is_empty(), "a crash damages nothing");
         let held = held(&wal, &recovered).await.expect("all can be read");
         assert!(
             possible.iter().any(|state| without_empty(state) == held),

@@ -2,10 +2,10 @@
 //! Recovery must find exactly what was synced, or that and the complete batch that was being written, if all of it
 //! happens to survive.
 
-use zonemq_wal::Wal;
+use zonemq_wal::{Marking, Wal};
 use zonemq_world::Random;
 
-use crate::fake_world::{FakeDisk, FakeWorld, SECTOR};
+use crate::fake_world::{FakeDisk, FakeWorld};
 use crate::model::{held, without_empty};
 use crate::random_source::RandomSource;
 use crate::run;
@@ -16,10 +16,10 @@ const ALL_SUBSETS: usize = 6;
 const RANDOM_SUBSETS: usize = 100;
 
 /// The machine after this many operations, and the number of acknowledged appends.
-async fn interrupted(steps: &[Step], operations: u64) -> (FakeWorld, usize) {
+async fn interrupted(steps: &[Step], operations: u64, marking: Marking) -> (FakeWorld, usize) {
     let world = FakeWorld::new(7);
     world.fake_disk().power_off_after(operations);
-    let acknowledged = match Wal::open(&world, options()).await {
+    let acknowledged = match Wal::open_with(&world, options(), marking).await {
         Ok((wal, _)) => play(&wal, steps).await,
         Err(_) => 0,
     };
@@ -39,7 +39,7 @@ impl Expected<'_> {
             Ok(opened) => opened,
             Err(error) => panic!("{what}: {error}"),
         };
-        assert_eq!(recovered.damage, [], "{what}: a crash damages nothing");
+        assert!(recovered.damage.is_empty() && recovered.restored.is_empty(), "{what}: a crash damages nothing");
         assert!(recovered.groups.values().all(|log| log.lost.is_none()));
         let held = held(&wal, &recovered).await.expect("all can be read");
         wal.close().await;
@@ -52,17 +52,26 @@ impl Expected<'_> {
 
 #[test]
 fn torn_writes_are_removed_and_nothing_else_is_lost() {
+    tear_each_write(Marking::Background);
+}
+
+#[test]
+fn torn_writes_are_removed_or_completed_from_their_copies() {
+    tear_each_write(Marking::EachWrite);
+}
+
+fn tear_each_write(marking: Marking) {
     run(async {
         let steps = steps();
         let states = states(&steps);
-        let (world, _) = interrupted(&steps, u64::MAX).await;
+        let (world, _) = interrupted(&steps, u64::MAX, marking).await;
         let all = world.fake_disk().operations();
         let random = RandomSource::new(11);
         let mut cuts = 0;
         let mut subsets = 0;
         let mut whole = 0;
         for operations in 0..all {
-            let (world, acknowledged) = interrupted(&steps, operations).await;
+            let (world, acknowledged) = interrupted(&steps, operations, marking).await;
             let expected = Expected { states: &states, acknowledged };
             let disk = world.fake_disk();
             for bytes in 0..=disk.pending_bytes() {
@@ -72,8 +81,7 @@ fn torn_writes_are_removed_and_nothing_else_is_lost() {
                 cuts += 1;
                 whole += usize::from(expected.check(&world, copy, &what).await);
             }
-            let touched = |range: std::ops::Range<usize>| range.end.div_ceil(SECTOR) - range.start / SECTOR;
-            let sectors: usize = disk.pending().into_iter().map(touched).sum();
+            let sectors = disk.pending_sectors();
             let all_subsets = sectors < ALL_SUBSETS;
             let count = if all_subsets { 1 << (sectors + 1) } else { RANDOM_SUBSETS };
             for subset in 0..count {

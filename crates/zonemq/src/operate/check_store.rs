@@ -203,6 +203,9 @@ fn or_none(value: Option<String>) -> String {
 }
 
 fn print_verdict(stored: &Stored) -> bool {
+    for damage in &stored.restorable {
+        print_line!("  restorable  log/{damage}, and the node restores that write from its copy when it starts");
+    }
     if stored.is_complete() {
         for damage in stored.damage.iter().take(PROBLEMS_SHOWN) {
             print_line!("  repaired  log/{damage}, where nothing is needed any more");

@@ -26,7 +26,7 @@ pub(crate) struct ServiceArgs {
     #[arg(long, default_value = "12h", value_name = "TIME", env = "ZONEMQ_SCRUB_PAUSE")]
     #[serde(default = "ServiceArgs::default_scrub_pause")]
     pub(crate) scrub_pause: DurationArg,
-    /// Mark the end of the log before each write is acknowledged. `off` saves this second sync, but a damaged disk can then
+    /// Mark the end of the log before each write is acknowledged. `off` saves writing this second file, but a damaged disk can then
     /// lose the writes of its last 100 ms unnoticed [default: on, except in a temporary cluster]
     #[arg(long, value_name = "ON|OFF", num_args = 0..=1, default_missing_value = "on", env = "ZONEMQ_SYNC_END_MARK")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
