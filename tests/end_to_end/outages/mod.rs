@@ -6,6 +6,7 @@ mod access_keys;
 mod backups;
 mod copies;
 mod recovery;
+mod slow_disks;
 mod time;
 
 use std::fs;

@@ -26,8 +26,9 @@ use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{LogId, NodeId};
 
-/// How long to wait for a peer to take part in a bootstrap. After that, the attempt is repeated.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long to wait for a peer to take part in a bootstrap. After that, the attempt is repeated from its start, so this must
+/// exceed two syncs of a very slow disk.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The first pause between two rounds of questions. Each further pause is twice as long, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);

@@ -21,8 +21,8 @@ use crate::terminal::confirmation::confirm;
 use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
 
-/// How long a command waits for the next step of its change.
-const STEP_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a command waits for the next step of its change. The first group needs about 20 syncs until it has a leader.
+const STEP_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[derive(Args, Debug)]
 pub(crate) struct ScaleArgs {
