@@ -273,8 +273,8 @@ def test_scale_and_spread_wait_for_slow_disks(up):
     cluster = up("--request-timeout=3s")
     sqs = client(cluster.regional)
     sqs.create_queue(QueueName="orders")
-    # A write takes two syncs. A commit then fits into the request timeout, but no command does.
-    cluster.run("fault", "slow-disk", "all", "--fsync=200ms")
+    # A commit fits into the request timeout, but no command does.
+    cluster.run("fault", "slow-disk", "all", "--fsync=400ms")
     cluster.run("scale", "--yes")
     assert "has a partition in each" in cluster.run("spread", "orders")
     for node in cluster.nodes:

@@ -18,8 +18,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     // If a vote takes longer than 0.6 s to store, openraft gives the transfer up, and an ordinary election follows.
     let result = (200..600).step_by(100).try_for_each(|min_millis| {
         let vote = Duration::from_millis(random.draw(|rng| rng.random_range(min_millis..min_millis + 90)));
-        // The log and its end mark are each written and synced.
-        transfer(&mut operator, vote / 4).with_context(|| format!("with votes of {vote:?}"))
+        // The delay applies to the write, and again to the sync.
+        transfer(&mut operator, vote / 2).with_context(|| format!("with votes of {vote:?}"))
     });
     Ok(operator.violations(result))
 }

@@ -244,8 +244,8 @@ impl Region {
     fn slow_commit(&mut self) -> anyhow::Result<()> {
         let node = self.routed_node()?;
         let all: Vec<HostIndex> = self.operator.cluster.indexes().collect();
-        // After a slow commit, a request waits for the entry in flight. A commit takes two syncs.
-        self.operator.set_sync_delay(&all, SECOND / 6);
+        // After a slow commit, a request waits for the entry in flight.
+        self.operator.set_sync_delay(&all, SECOND / 3);
         let tags = || json!({"Tags": {"any": "entry"}});
         self.operator.sqs("TagQueue", QUEUE, tags())?;
         let receiver = self.begin_long_poll(2)?;
@@ -256,7 +256,7 @@ impl Region {
             self.operator.pass(SECOND / 20).map(|()| pending)
         };
         let _ahead = begin("TagQueue", tags(), SECOND * 3 / 2)?;
-        let send = begin("SendMessage", json!({"MessageBody": "slow"}), SECOND / 6)?;
+        let send = begin("SendMessage", json!({"MessageBody": "slow"}), SECOND / 3)?;
         self.set_link(node, Passage::Held, Passage::Held);
         self.operator.finish(send)??;
         self.operator.set_sync_delay(&all, Duration::ZERO);
