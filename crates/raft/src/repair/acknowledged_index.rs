@@ -45,6 +45,11 @@ impl Acknowledged {
         AcknowledgedReply { last: by_peer.get(&peer).copied() }
     }
 
+    /// The highest index that any peer has acknowledged.
+    pub(crate) fn highest_index(&self) -> u64 {
+        self.0.lock().values().map(|it| it.index).max().unwrap_or(0)
+    }
+
     /// The peers that have acknowledged more entries than `peer`.
     pub(crate) fn ahead_of(&self, peer: NodeId) -> Vec<NodeId> {
         let by_peer = self.0.lock();

@@ -38,9 +38,23 @@ pub(super) fn decode_reply(reply: &[u8], me: NodeId, follower: NodeId) -> Result
     }))
 }
 
-/// How long to pause after an append to a follower that is not needed for the majority. The follower then writes
-/// everything that has arrived in the meantime at once. If the other followers stall, a commit takes this much longer.
-pub(super) const LAG_PAUSE: Duration = Duration::from_millis(5);
+/// The pause after an append to a follower that is not needed for the majority. If the other followers stall, a commit takes
+/// up to twice this much longer.
+const LAG_PAUSE: Duration = Duration::from_millis(5);
+/// A follower that lags further would lose more elections, and save little more.
+const MAX_LAG_PAUSES: usize = 4;
+
+/// Pauses the appends to a follower that is not needed, so that it writes several entries at once. The pause is repeated while
+/// the others acknowledge at least two entries in each, which shows that they have not stalled.
+pub(super) async fn lag(acknowledged: &Acknowledged) {
+    for _ in 0..MAX_LAG_PAUSES {
+        let before = acknowledged.highest_index();
+        sleep(LAG_PAUSE).await;
+        if acknowledged.highest_index() < before + 2 {
+            break;
+        }
+    }
+}
 
 /// Whether a follower lacks committed entries even after this append. Such a follower has been away and may be needed
 /// soon, so it is not paused.
@@ -163,6 +177,22 @@ mod tests {
         assert!(!lacks_committed(&append(&[8, 9], 9)));
         assert!(!lacks_committed(&append(&[9, 10], 9)));
         assert!(!lacks_committed(&append(&[], 9)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn follower_lags_for_longer_only_while_another_one_keeps_acknowledging() {
+        for (entries, pauses) in [(0, 1), (1, 1), (2, 2), (4, 3), (100, 4)] {
+            let (acknowledged, began) = (Acknowledged::default(), Instant::now());
+            let other = acknowledged.clone();
+            tokio::spawn(async move {
+                for index in 1..=entries {
+                    sleep(Duration::from_millis(2)).await;
+                    other.note(2, LogId::new_term_index(1, index));
+                }
+            });
+            lag(&acknowledged).await;
+            assert_eq!(began.elapsed(), pauses * LAG_PAUSE, "{entries} entries");
+        }
     }
 
     #[tokio::test(start_paused = true)]

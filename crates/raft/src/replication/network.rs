@@ -15,7 +15,7 @@ use openraft::raft::{SnapshotResponse, TransferLeaderRequest, TransferLeaderResp
 use openraft::{EmptyNode, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::GroupId;
 
@@ -28,9 +28,7 @@ use crate::members::Membership;
 use crate::raft::message_summary;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::replication::append_entries;
-use crate::replication::append_stream::{
-    Appending, LAG_PAUSE, decode_reply, lacks_committed, next_to_send, rpc_failed,
-};
+use crate::replication::append_stream::{Appending, decode_reply, lacks_committed, lag, next_to_send, rpc_failed};
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::file::SnapshotFile;
 use crate::snapshots::transfer;
@@ -213,7 +211,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                     let pieces = window.admit_if_large(append_entries::encode(request)).await;
                     sender.send_parts(pieces).await?;
                     if !is_catching_up && client.may_lag() {
-                        sleep(LAG_PAUSE).await;
+                        lag(&network.acknowledged).await;
                     }
                     next = next_to_send(&mut input).await;
                 }
