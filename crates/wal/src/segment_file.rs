@@ -11,8 +11,9 @@ use zonemq_world::DiskFile;
 use crate::open_files::Readable;
 use crate::segment::{SegmentHeader, SegmentId};
 
-/// The number of zero bytes that are written with one call.
-pub(crate) const ZERO_CHUNK_BYTES: usize = 1 << 20;
+/// The number of zero bytes that are written with one call. Linux makes the folios of its page cache as large as the write,
+/// and ext4 walks through all blocks of a folio for each later write and sync.
+const ZERO_CHUNK_BYTES: usize = 64 << 10;
 
 /// A full segment.
 #[derive(Debug)]

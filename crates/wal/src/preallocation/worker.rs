@@ -16,11 +16,13 @@ use super::removals::Removals;
 use super::{Blocks, Contents, File, Job, OnFullDisk, Preparation};
 use crate::error::DiskError;
 use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
-use crate::segment_file::{Prepared, ZERO_CHUNK_BYTES, fill_with_zeros};
+use crate::segment_file::{Prepared, fill_with_zeros};
 use crate::stats::Stats;
 
 /// The pause before another attempt to prepare a segment if the disk is full.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// The number of zero bytes between two syncs.
+const SYNCED_CHUNK_BYTES: u64 = 1 << 20;
 
 /// Does the submitted work, one job after the other.
 pub(super) struct Worker<W> {
@@ -184,7 +186,7 @@ async fn write_zeros(file: &impl DiskFile, length: u64) -> io::Result<()> {
     let mut end = 0;
     while end < length {
         let start = end;
-        end = length.min(start + ZERO_CHUNK_BYTES as u64);
+        end = length.min(start + SYNCED_CHUNK_BYTES);
         fill_with_zeros(file, start, end).await?;
         // Each chunk is synced by itself. One sync at the end would delay the syncs of the log by a tenth of a second.
         file.sync_data().await?;
