@@ -11,7 +11,9 @@ ACTION = "arn:aws:apigateway:us-east-1:{}".format
 POST = {"post": {"x-amazon-apigateway-integration": {"uri": ACTION("sqs:action/SendMessage")}}}
 REFUSED = IGNORED | {
     "sqs:action": resource("ApiGateway::RestApi", Body={"paths": {"/orders": POST}}),
-    "PutItem": resource("ApiGateway::Method", Integration={"Uri": ACTION("dynamodb:action/PutItem")}),
+    "PutItem": resource(
+        "ApiGateway::Method", Integration={"Uri": ACTION("dynamodb:action/PutItem")}
+    ),
     "DefinitionUri": resource("ApiGatewayV2::Api", BodyS3Location={"Bucket": "a", "Key": "b"}),
     "DisableExecuteApiEndpoint": resource("ApiGatewayV2::Api", DisableExecuteApiEndpoint=True),
     "responseParameters": guarded_api("iam", {"responseParameters": {"200": {"a": "b"}}})["Api"],

@@ -9,7 +9,6 @@ import urllib.request
 import pytest
 from application import WITH_MINISTACK, Cluster, Server, eventually, under_with
 from harness import fetch
-
 from shop import Shop
 
 SHOP = pathlib.Path(__file__).resolve().with_name("shop.py")

@@ -1,6 +1,16 @@
 // Describes the effect of a fault in words: the node's prediction, and the real outcome.
 
-import { allFaults, cluster, copiesIn, groups, isSharded, leader, stops, termAt, votes } from "./cluster.js";
+import {
+  allFaults,
+  cluster,
+  copiesIn,
+  groups,
+  isSharded,
+  leader,
+  stops,
+  termAt,
+  votes,
+} from "./cluster.js";
 import { serves, wholeQueueNames } from "./diagnosis.js";
 import { contentsOf } from "./map.js";
 import { query } from "./requests.js";
@@ -40,7 +50,8 @@ export function situation(excludedFault) {
 export function predict(before, possible) {
   const all = [before, ...possible.map((fault) => withFault(before, fault))];
   return Promise.all(all.map((it) => query("/console/outlook", it))).then(
-    ([now, ...after]) => after.map((it, place) => difference(now, it) + copiesText(possible[place])),
+    ([now, ...after]) =>
+      after.map((it, place) => difference(now, it) + copiesText(possible[place])),
     (error) => possible.map(() => `No prediction: ${error.message}`),
   );
 }

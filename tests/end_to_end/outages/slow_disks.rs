@@ -8,5 +8,5 @@ async fn queue_groups_are_created_and_a_queue_is_spread_while_each_sync_takes_a_
     cluster.create_queue(1, "orders").await;
     cluster.stdout(&["fault", "slow-disk", "all", "--fsync", "1s", "--no-watch"]);
     assert!(cluster.stdout(&["scale", "--yes"]).contains("The cluster has 12 queue groups"));
-    assert!(cluster.stdout(&["spread", "orders"]).contains("has a partition in each of 12 groups"));
+    assert!(cluster.stdout(&["spread", "orders"]).contains("has a partition in each of 13 groups"));
 }

@@ -210,7 +210,8 @@ fn print_verdict(stored: &Stored) -> bool {
         for damage in stored.damage.iter().take(PROBLEMS_SHOWN) {
             print_line!("  repaired  log/{damage}, where nothing is needed any more");
         }
-        print_line!("  intact: the log and the snapshots are as they were written\n");
+        let apart = if stored.restorable.is_empty() { "" } else { ", once that is restored" };
+        print_line!("  intact: the log and the snapshots are as they were written{apart}\n");
         return true;
     }
     let unknown = "the end of the log is unknown: any group may have lost further entries, or its vote";
