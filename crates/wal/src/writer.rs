@@ -14,9 +14,10 @@ use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Clock, Disk, DiskFile, World, copy_file, is_lack_of_space, link_or_copy};
 
-use crate::end_mark::files::{FileState, MarkFiles};
+use crate::end_mark::copy::CopyPolicy;
+use crate::end_mark::files::{FileState, MarkFiles, OldCopies};
 use crate::end_mark::marker::Marker;
-use crate::end_mark::{EndMark, MarkedSegment, copy};
+use crate::end_mark::{EndMark, MarkedSegment};
 use crate::error::{DiskError, OpenError, WalFailed};
 use crate::live_data::{LiveData, is_garbage};
 use crate::options::{Marking, Options};
@@ -62,6 +63,7 @@ pub(crate) struct Writer<W: World> {
     marking: Marking,
     /// Whether the last batch has a durable copy in place of a mark.
     is_last_copied: bool,
+    copy_policy: CopyPolicy,
     shared: Arc<SharedIndex<W::Disk>>,
 }
 
@@ -122,6 +124,7 @@ impl<W: World> Writer<W> {
             marker: Marker::start(world.disk(), &directory, marking, position.mark_files, mark)?,
             marking,
             is_last_copied: false,
+            copy_policy: CopyPolicy::default(),
             world,
             directory,
             stats,
@@ -149,7 +152,7 @@ impl<W: World> Writer<W> {
     ) -> Result<(), DiskError> {
         if recovered.has_unknown_loss {
             // The loss must be in the end mark first, because the next write may hide its evidence.
-            self.marker.flush().await?;
+            self.marker.flush(OldCopies::Erase).await?;
         }
         // A damaged segment is not continued, so that an operator can still replace its file by an intact copy.
         let is_damaged = self.damaged == Some(self.current.id());
@@ -176,9 +179,11 @@ impl<W: World> Writer<W> {
     ) -> Result<(), DiskError> {
         if !records.is_empty() {
             let is_protected = self.marking == Marking::EachWrite;
-            self.write(records, is_protected).await?;
+            let sync_time = self.write(records, is_protected).await?;
             if is_protected && !self.is_last_copied {
-                self.mark_if_space().await?;
+                let began = self.world.clock().elapsed();
+                unless_full(self.marker.flush(OldCopies::Keep).await)?;
+                self.copy_policy.note_times(sync_time, self.world.clock().elapsed().saturating_sub(began));
             }
         }
         if !live.is_empty() {
@@ -190,7 +195,7 @@ impl<W: World> Writer<W> {
 
     /// Makes the end mark durable.
     async fn mark_if_space(&self) -> Result<(), DiskError> {
-        unless_full(self.marker.flush().await)
+        unless_full(self.marker.flush(OldCopies::Erase).await)
     }
 
     /// Makes the end mark durable before the log is closed, and leaves no copy of a batch behind.
@@ -225,7 +230,7 @@ impl<W: World> Writer<W> {
         };
         copied.await.map_err(|source| DiskError::new(&copy, source))?;
         let mark = self.marker.read(Clone::clone);
-        MarkFiles::new(disk, &copy, Marking::Background, FileState::default()).write(&mark).await
+        MarkFiles::new(disk, &copy, Marking::Background, FileState::default()).write(&mark, OldCopies::Keep).await
     }
 
     /// Publishes the failure of the log.
@@ -239,9 +244,8 @@ impl<W: World> Writer<W> {
         self.preallocator.close().await;
     }
 
-    /// Writes records durably, in a new segment if they do not fit. If it `may_copy` them, they get a copy
-    /// behind the end mark.
-    async fn write(&mut self, stored: &[Stored], may_copy: bool) -> Result<(), DiskError> {
+    /// Writes records durably, in a new segment if they do not fit. Returns the time of their sync.
+    async fn write(&mut self, stored: &[Stored], may_copy: bool) -> Result<Duration, DiskError> {
         if self.current.end + encoded_bytes(stored, self.current.end) > self.current.length {
             self.begin_segment(self.current.id().next(), stored).await?;
         }
@@ -312,9 +316,9 @@ impl<W: World> Writer<W> {
         })
     }
 
-    /// Writes a batch with one write and one fdatasync. If it `may_copy` the batch, and that is small, the
-    /// end mark is written with a copy at the same time.
-    async fn write_in_current_segment(&mut self, stored: &[Stored], may_copy: bool) -> Result<(), DiskError> {
+    /// Writes a batch with one write and one fdatasync, whose time it returns. If it `may_copy` the batch, and the policy
+    /// agrees, the end mark is written with a copy at the same time.
+    async fn write_in_current_segment(&mut self, stored: &[Stored], may_copy: bool) -> Result<Duration, DiskError> {
         let start = self.current.end;
         let seed = self.current.header.seed();
         let last_entries = write_batch::last_entries_of(records_of(stored));
@@ -324,8 +328,11 @@ impl<W: World> Writer<W> {
         let offsets = write_batch::encode(stored, &last_entries, seed, at, &mut bytes);
         let end = start + bytes.len() as u64;
         assert!(end <= self.current.length, "a batch fits into its segment");
-        let copying =
-            if may_copy && bytes.len() <= copy::MAX_BYTES { Some(self.marker.begin_copy(&bytes).await) } else { None };
+        let copying = if may_copy && self.copy_policy.copies(bytes.len()) {
+            Some(self.marker.begin_copy(&bytes).await)
+        } else {
+            None
+        };
         let sync_time = loop {
             match self.make_durable(&bytes).await {
                 Err(error) if is_lack_of_space(&error) => self.continue_in_copy(&error).await?,
@@ -358,7 +365,7 @@ impl<W: World> Writer<W> {
             self.buffer = bytes;
         }
         self.index_records(stored, &offsets);
-        Ok(())
+        Ok(sync_time)
     }
 
     /// Writes at the end of the segment. Returns how long the sync took.

@@ -13,6 +13,8 @@
 //!
 //! The [glossary](crate#glossary) explains *batch* and *end mark*.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::fields::{put_count, put_u32, take_u32};
@@ -20,6 +22,32 @@ use crate::segment::SegmentHeader;
 
 /// A larger batch is marked after its sync. On a fast disk, writing it twice would take as long as the second sync.
 pub(crate) const MAX_BYTES: usize = 128 << 10;
+/// A batch up to this size is always copied.
+const SMALL_BYTES: usize = 8 << 10;
+/// The number of larger batches that are copied before one is marked after its sync, which measures the disk again.
+const COPIES_PER_PROBE: u32 = 31;
+
+/// Decides which batches are copied. A copy saves the latency of a sync, but takes bandwidth, so it would halve the rate of a disk
+/// that is limited by its bandwidth.
+#[derive(Debug, Default)]
+pub(crate) struct CopyPolicy {
+    copies_left: u32,
+}
+
+impl CopyPolicy {
+    /// Whether the next batch, which has this size, is copied.
+    pub(crate) fn copies(&mut self, bytes: usize) -> bool {
+        let is_due = (SMALL_BYTES + 1..=MAX_BYTES).contains(&bytes) && self.copies_left > 0;
+        self.copies_left -= u32::from(is_due);
+        is_due || bytes <= SMALL_BYTES
+    }
+
+    /// Notes how long the sync of a batch without a copy took, and its mark afterwards. The mark is tiny, so its time is the disk's
+    /// latency, and the rest of the batch's time is what a copy would have cost.
+    pub(crate) fn note_times(&mut self, batch: Duration, mark: Duration) {
+        self.copies_left = if batch.saturating_sub(mark) <= mark { COPIES_PER_PROBE } else { 0 };
+    }
+}
 
 /// A batch as it was written, or was about to be.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +94,17 @@ pub(super) fn decode<'b>(mark: &[u8], mut rest: &'b [u8]) -> Option<&'b [u8]> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn medium_batches_are_copied_only_while_that_takes_less_than_a_sync() {
+        let mut policy = CopyPolicy::default();
+        for (batch_millis, copies) in [(3, COPIES_PER_PROBE), (5, 0)] {
+            policy.note_times(Duration::from_millis(batch_millis), Duration::from_millis(2));
+            assert!(!policy.copies(MAX_BYTES + 1));
+            assert_eq!((0..100).map(|_| u32::from(policy.copies(MAX_BYTES))).sum::<u32>(), copies);
+            assert!(policy.copies(SMALL_BYTES));
+        }
+    }
 
     #[test]
     fn copy_has_a_stable_encoding_and_belongs_to_its_mark() {

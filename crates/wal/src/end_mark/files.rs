@@ -104,6 +104,13 @@ fn decode(bytes: &[u8], copies_end: &mut usize) -> Option<(u64, EndMark, Option<
     Some((sequence, mark, copy))
 }
 
+/// What becomes of the remains of copies behind a new mark. They are invalid there, but may have message bodies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OldCopies {
+    Erase,
+    Keep,
+}
+
 /// Writes marks to the two files alternately.
 pub(crate) struct MarkFiles<D: Disk> {
     disk: D,
@@ -125,11 +132,13 @@ impl<D: Disk> MarkFiles<D> {
         self.state.copies_end != [0, 0]
     }
 
-    /// Replaces the older mark, durably, and erases the copies in its file. After an error, the next call writes all of the
-    /// same file again.
-    pub(crate) async fn write(&mut self, mark: &EndMark) -> Result<(), DiskError> {
+    /// Replaces the older mark, durably. After an error, the next call writes all of the same file again.
+    pub(crate) async fn write(&mut self, mark: &EndMark, old_copies: OldCopies) -> Result<(), DiskError> {
         let (number, sequence) = self.next();
         let mut bytes = mark.encode(sequence);
+        if old_copies == OldCopies::Keep {
+            return self.put(&bytes).await;
+        }
         bytes.resize(bytes.len().max(self.state.copies_end[number]), 0);
         self.put(&bytes).await?;
         self.state.copies_end[number] = 0;

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use zonemq_world::{Disk, Urgency, is_lack_of_space};
 
 use super::EndMark;
-use super::files::{FileState, MarkFiles};
+use super::files::{FileState, MarkFiles, OldCopies};
 use crate::error::DiskError;
 use crate::options::Marking;
 
@@ -82,18 +82,18 @@ impl<D: Disk> Marker<D> {
     }
 
     /// Makes the current mark durable now. If the disk is full, this fails, and may be called again.
-    pub(crate) async fn flush(&self) -> Result<(), DiskError> {
+    pub(crate) async fn flush(&self, old_copies: OldCopies) -> Result<(), DiskError> {
         let mut stored = self.stored.lock().await;
         let mark = self.read(Clone::clone);
-        if stored.written.as_ref() == Some(&mark) { Ok(()) } else { stored.write(mark).await }
+        if stored.written.as_ref() == Some(&mark) { Ok(()) } else { stored.write(mark, old_copies).await }
     }
 
     /// Makes the current mark durable, and erases the copies in both files.
     pub(crate) async fn flush_and_erase(&self) -> Result<(), DiskError> {
-        self.flush().await?;
+        self.flush(OldCopies::Erase).await?;
         let mut stored = self.stored.lock().await;
         while stored.files.has_copies() {
-            stored.write(self.read(Clone::clone)).await?;
+            stored.write(self.read(Clone::clone), OldCopies::Erase).await?;
         }
         Ok(())
     }
@@ -126,8 +126,8 @@ impl<D: Disk> Marker<D> {
 }
 
 impl<D: Disk> StoredMark<D> {
-    async fn write(&mut self, mark: EndMark) -> Result<(), DiskError> {
-        let result = self.files.write(&mark).await;
+    async fn write(&mut self, mark: EndMark, old_copies: OldCopies) -> Result<(), DiskError> {
+        let result = self.files.write(&mark, old_copies).await;
         if let Err(error) = &result
             && is_lack_of_space(&error.source)
             && !self.lacks_space
@@ -175,9 +175,11 @@ async fn run(
             let _ = reply.send(is_durable);
         } else if stored.written.as_ref() != Some(&mark) || stored.files.has_copies() {
             due = Instant::now() + pause;
-            match stored.write(mark).await {
+            match stored.write(mark, OldCopies::Erase).await {
                 Err(error) if !is_lack_of_space(&error.source) => return Some(error),
                 Err(_) => due = Instant::now() + FULL_DISK_RETRY_PAUSE,
+                // The other file follows at once.
+                Ok(()) if stored.files.has_copies() => due = Instant::now(),
                 Ok(()) => {}
             }
             if stored.lacks_space || stored.files.has_copies() {

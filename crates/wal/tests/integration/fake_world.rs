@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use zonemq_world::real::{RealWorld, SystemClock, Tcp};
-use zonemq_world::{Disk, DiskFile, OpenMode, Urgency, World};
+use tokio::time::Instant;
+use zonemq_world::real::{RealWorld, Tcp};
+use zonemq_world::{Clock, Disk, DiskFile, OpenMode, Urgency, World};
 
 use crate::random_source::RandomSource;
 
@@ -18,13 +19,19 @@ pub(crate) const SECTOR: usize = 512;
 #[derive(Clone, Debug)]
 pub(crate) struct FakeWorld {
     real: RealWorld,
+    clock: FakeClock,
     disk: FakeDisk,
     random: RandomSource,
 }
 
 impl FakeWorld {
     pub(crate) fn new(seed: u64) -> Self {
-        FakeWorld { real: RealWorld::new(), disk: FakeDisk::default(), random: RandomSource::new(seed) }
+        FakeWorld {
+            real: RealWorld::new(),
+            clock: FakeClock(Instant::now()),
+            disk: FakeDisk::default(),
+            random: RandomSource::new(seed),
+        }
     }
 
     /// Returns the same machine after the power is back. Tasks of the earlier process cannot reach its disk.
@@ -46,14 +53,28 @@ impl FakeWorld {
     }
 }
 
+/// The paused time of tokio since the world began, so that what the log measures is the same in each run.
+#[derive(Clone, Debug)]
+pub(crate) struct FakeClock(Instant);
+
+impl Clock for FakeClock {
+    fn now_millis(&self) -> u64 {
+        self.elapsed().as_millis().try_into().unwrap()
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.0.elapsed()
+    }
+}
+
 impl World for FakeWorld {
-    type Clock = SystemClock;
+    type Clock = FakeClock;
     type Disk = FakeDisk;
     type Network = Tcp;
     type Random = RandomSource;
 
-    fn clock(&self) -> &SystemClock {
-        self.real.clock()
+    fn clock(&self) -> &FakeClock {
+        &self.clock
     }
     fn disk(&self) -> &FakeDisk {
         &self.disk

@@ -32,7 +32,7 @@ fn a_small_write_waits_for_one_sync_and_a_large_one_for_two() {
         let options = zonemq_wal::Options { segment_bytes: 1 << 20, ..options() };
         let (wal, _) = Wal::open_with(&world, options, Marking::EachWrite).await.unwrap();
         world.fake_disk().slow_syncs(sync);
-        for (index, (bytes, syncs)) in (0..).zip([(100, 1), (100_000, 1), (200_000, 2), (100, 1)]) {
+        for (index, (bytes, syncs)) in (0..).zip([(100, 1), (200_000, 2), (100_000, 1), (100, 1)]) {
             let began = tokio::time::Instant::now();
             wal.append_durably(vec![entry(GROUP, 1, index, &vec![7; bytes])]).await.unwrap();
             assert_eq!(began.elapsed(), syncs * sync, "{bytes} bytes");
