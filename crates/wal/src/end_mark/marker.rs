@@ -24,8 +24,8 @@ use crate::options::Marking;
 /// and this leaves half of that for the mark's own sync.
 const MARK_INTERVAL: Duration = Duration::from_millis(50);
 /// Copies are erased once the log has been idle for this long, so that no deleted message stays in them. A batch that arrives
-/// meanwhile waits for that sync, so this must be rare.
-const IDLE_TIME: Duration = Duration::from_secs(1);
+/// meanwhile waits for that sync, so the time is longer than an election, and is no usual period of a client.
+const IDLE_TIME: Duration = Duration::from_secs(7);
 /// The pause before another attempt if the disk is full.
 const FULL_DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 

@@ -118,12 +118,12 @@ fn copies_are_erased_when_the_log_is_idle_or_closed_and_after_a_crash() {
         let (crashed, _) = ten_writes().await;
         assert!(has_payload(&crashed));
         let (wal, _) = Wal::open(&crashed, options()).await.unwrap();
-        sleep(Duration::from_secs(3)).await;
+        sleep(Duration::from_secs(8)).await;
         assert!(!has_payload(&crashed));
         wal.close().await;
         let (wal, _) = Wal::open_with(&crashed, options(), Marking::EachWrite).await.unwrap();
         play(&wal, &entries(1, 10..13)).await;
-        sleep(Duration::from_secs(3)).await;
+        sleep(Duration::from_secs(8)).await;
         assert!(!has_payload(&crashed));
         play(&wal, &entries(1, 13..16)).await;
         wal.close().await;
