@@ -49,7 +49,10 @@ async function throughAQueue() {
       Id: MISTAKE === "duplicate" ? MessageId : String(number),
       ReceiptHandle,
     }));
-    await sqs.deleteMessageBatch({ QueueUrl, Entries });
+    await sqs.deleteMessageBatch({ QueueUrl, Entries }).catch((error) => {
+      // After an outage, the messages return, and are known by then.
+      if (error.$metadata.httpStatusCode !== 503 || MISTAKE) throw error;
+    });
   }
   assert.deepEqual([handled.sort(), latest], [[1, 2, 3], 3]);
 }

@@ -48,7 +48,12 @@ def through_a_queue():
             }
             for number, message in enumerate(messages)
         ]
-        sqs.delete_message_batch(QueueUrl=queue, Entries=entries)
+        try:
+            sqs.delete_message_batch(QueueUrl=queue, Entries=entries)
+        except sqs.exceptions.ClientError as error:
+            # After an outage, the messages return, and are known by then.
+            if error.response["Error"]["Code"] != "ServiceUnavailable" or MISTAKE:
+                raise
     assert (sorted(handled), latest) == ([1, 2, 3], 3), (handled, latest)
 
 

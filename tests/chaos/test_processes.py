@@ -136,6 +136,9 @@ def test_a_copy_dies_with_its_zone_and_its_lost_message_is_named(zonemq, auth):
 def test_a_fault_of_a_process_leaves_the_nodes_and_the_other_copies_alone(zonemq):
     zonemq.up(PAYOUTS)
     before = zonemq.copies()
+    dry_runs = [f"fault {it} zone:a --dry-run --json" for it in ("kill", "stop-workers")]
+    of_kill, of_workers = (json.loads(zonemq.ok(it)) for it in dry_runs)
+    assert of_workers.keys() == of_kill.keys()
     for fault, states in [
         ("kill worker.2", ["running", "running", "killed"]),
         ("pause web", ["paused", "running", "killed"]),

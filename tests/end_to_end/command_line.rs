@@ -32,7 +32,7 @@ fn usage_errors_print_one_line_and_exit_with_code_2() {
     assert_refused(&zonemq("up --zones a,a"), "zone a is named twice");
     assert_refused(&zonemq("up --zones a,,c"), "a zone name");
     assert_refused(&zonemq("up --nodes-per-zone 0"), "1 to 9 nodes");
-    assert_refused(&zonemq("fault kill somebody"), "somebody");
+    assert_refused(&zonemq("fault kill some:body"), "some:body");
     assert_refused(&zonemq("status"), "there is no cluster");
     assert_refused(&zonemq("down"), "there is no cluster");
     assert_refused(&zonemq("fault kill n1"), "there is no cluster");

@@ -57,8 +57,8 @@ const STARTS: &[(&str, &str)] = &[
     ("up --json", "up --port 0 --zones a --temporary --json"),
     ("test --json", "test --port 0 --local --stop-with-input --json"),
 ];
-/// These use no running cluster, and other tests check their keys.
-const TESTED_SEPARATELY: [&str; 3] = ["run --json", "check --json", "with --json"];
+/// These use no running cluster, or need a Procfile, and other tests check their keys.
+const TESTED_SEPARATELY: [&str; 4] = ["run --json", "check --json", "with --json", "fault stop-workers --json"];
 
 /// One line for each key that commands print about a cluster, and when they start one.
 pub(super) fn of_commands(cluster: &TestCluster, content: &Content) -> BTreeSet<String> {
